@@ -417,56 +417,6 @@ export interface Options<A> {
    * - An outage of a claim check's store always leads to a nack, and to no dead letter.
    * - `"ack"` nacks a message whose object the store refuses.
    * - `"ack"` nacks a message on which `Codec.json` or `Codec.avro` has met an asynchronous step, or a step of `Codec.effectful` has died.
-   *
-   * @example A producer that is deployed before its consumers
-   *
-   * The old consumer passes over `Viewed` and holds `Refunded`, which the new one handles.
-   *
-   * ```ts run
-   * import { Effect, Fiber, Queue, Schema } from "effect"
-   * import { Codec, Consumer, Producer, Topic, Warnings } from "effect-pulsar"
-   * import * as TestBroker from "effect-pulsar/testing/TestBroker"
-   * import assert from "node:assert"
-   *
-   * const Placed = Schema.TaggedStruct("Placed", { id: Schema.String })
-   * const Paid = Schema.TaggedStruct("Paid", { id: Schema.String })
-   * const Viewed = Schema.TaggedStruct("Viewed", { id: Schema.String })
-   * const Refunded = Schema.TaggedStruct("Refunded", { id: Schema.String }) // the new type
-   *
-   * const ordersOf = <A>(Event: Schema.Codec<A>) => Topic.make("orders", { codec: Codec.json(Event, { definition: false }) })
-   *
-   * const billing = Effect.fn(function*<A extends { _tag: string }>(Event: Schema.Codec<A>, handled: Queue.Queue<string>) {
-   *   const consumer = yield* Consumer.make({
-   *     topic: ordersOf(Event),
-   *     subscription: "billing",
-   *     type: "keyShared",
-   *     initialPosition: "earliest",
-   *     onUndecodable: ({ error }) => error.unknownCase === "Viewed" ? "ack" : "nack"
-   *   })
-   *   yield* consumer.run(({ value }) => Queue.offer(handled, value._tag))
-   * }, Effect.scoped)
-   *
-   * const deploy = Effect.gen(function*() {
-   *   const producer = yield* Producer.make({ topic: ordersOf(Schema.Union([Placed, Paid, Viewed, Refunded])) })
-   *   yield* producer.send({ _tag: "Viewed", id: "1" }, { key: "1" })
-   *   yield* producer.send({ _tag: "Refunded", id: "1" }, { key: "1" })
-   *   yield* producer.send({ _tag: "Paid", id: "1" }, { key: "1" })
-   *   yield* producer.send({ _tag: "Placed", id: "2" }, { key: "2" })
-   *
-   *   // The old release holds order 1 at its refund, and goes on with order 2.
-   *   const handled = yield* Queue.unbounded<string>()
-   *   const old = yield* Effect.forkChild(billing(Schema.Union([Placed, Paid]), handled))
-   *   assert.equal(yield* Queue.take(handled), "Placed")
-   *   yield* Fiber.interrupt(old)
-   *
-   *   yield* Effect.forkChild(billing(Schema.Union([Placed, Paid, Refunded]), handled))
-   *   assert.deepEqual([yield* Queue.take(handled), yield* Queue.take(handled)], ["Refunded", "Paid"])
-   * })
-   *
-   * // In production, keep this warning. It names the type that holds a key.
-   * const quiet = Warnings.silence("message_skipped", "undecodable_holds_key")
-   * await Effect.runPromise(deploy.pipe(Effect.scoped, Effect.provide([TestBroker.layer(), quiet])))
-   * ```
    */
   readonly onUndecodable?: UndecodableAction | ((message: UndecodableMessage) => UndecodableAction) | undefined
   /**
