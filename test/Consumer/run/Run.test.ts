@@ -1,9 +1,10 @@
 /** `run`: how a handler's outcome settles its message, the order of handling, and shutdown. */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Exit, Fiber, Metric, Scope } from "effect"
+import { Effect, Exit, Fiber, Metric, Result, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import * as Codec from "../../../src/Codec.ts"
 import type { Message } from "../../../src/Message.ts"
+import * as MessageId from "../../../src/MessageId.ts"
 import { isPulsarError } from "../../../src/PulsarError.ts"
 import { acksOf, assertAllAcked, redeliveriesOf, rest, settle, stage } from "../../support/consuming.ts"
 import { logs } from "../../support/logs.ts"
@@ -345,6 +346,24 @@ describe("order", () => {
       broker.dropConnections()
       for (let i = 0; i < 3; i++) yield* TestClock.adjust("1 second")
       assert.deepStrictEqual(log, ["+a", "-a", "+a", "-a"])
+      assertAllAcked(broker)
+    }))
+
+  it.effect("a handler that nacks its message by the id has settled it, although it then succeeds", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage()
+      const consumer = yield* consume({ type: "shared", nackDelay: 100 })
+      plain("a")
+      const counts: Array<number> = []
+      yield* Effect.forkChild(
+        consumer.run(({ messageId, redeliveryCount }) =>
+          counts.push(redeliveryCount) === 1
+            ? consumer.nack(Result.getOrThrow(MessageId.fromString(`${messageId}`)))
+            : Effect.void
+        )
+      )
+      for (let i = 0; i < 8; i++) yield* Effect.andThen(settle, TestClock.adjust(250))
+      assert.deepStrictEqual(counts, [0, 1])
       assertAllAcked(broker)
     }))
 
