@@ -5,11 +5,13 @@ import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import * as Fiber from "effect/Fiber"
 import * as References from "effect/References"
 import * as Tracer from "effect/Tracer"
 import type { Encoded, Unsent } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { onTopic } from "../Codec/doubts.ts"
+import { pooledFormOf } from "../Codec/memory/pooledEncoding.ts"
 import { recordOf } from "../internal/properties.ts"
 import { evaluate, type MessageProperties, messagePropertiesRule } from "../options/messageProperties.ts"
 import * as O from "../options/rules.ts"
@@ -53,7 +55,10 @@ export interface Encoder<A> {
     values: ReadonlyArray<A>,
     options?: SendOptions | ((value: A, index: number) => SendOptions)
   ) => Effect.Effect<ReadonlyArray<EncodedMessage>, PulsarError.PulsarError>
-  /** @internal Like `encodeAll`. It appends the codec's payloads to `kept`, and the caller reports them after a failure. */
+  /**
+   * @internal Like `encodeAll`. It appends the codec's payloads to `kept`, and the caller reports them after a failure. It begins at once,
+   * so call it in the fiber that sends. The result is an `Exit` if nothing had to wait.
+   */
   readonly encodeKeeping: (
     kept: Array<Uint8Array | null> | undefined,
     ...args: Parameters<Encoder<A>["encodeAll"]>
@@ -84,7 +89,6 @@ const sideBySide = Effect.fnUntraced(function*<A, B, E>(
   values: ReadonlyArray<A>,
   encode: (value: A, index: number) => Effect.Effect<B, E>
 ) {
-  if (values.length === 1) return [yield* encode(values[0], 0)]
   const exits: Array<Exit.Exit<B, E>> = []
   let [next, hasFailed] = [0, false]
   const work = Effect.gen(function*() {
@@ -127,33 +131,36 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
   const encode = CodecRun.encoder(codec, onTopic(context, topic), fail)
   const encodeKey = CodecRun.keyEncoder(codec, context)
 
-  const encodeOne = Effect.fnUntraced(function*(
+  // Only the built-in codecs have a pooled form, and they never refill the bytes that they have given out.
+  const mayRefill = pooledFormOf(codec.encode) === undefined
+  const copyOf = (value: A, kept: Array<Uint8Array | null> | undefined) =>
+    Effect.mapEager(encode(value, codec.onUnsent && kept), (bytes) => bytes && new Uint8Array(bytes))
+
+  /** Another encoding could refill a synchronous codec's buffer if this fiber yielded before the copy. */
+  const payloadOf: typeof copyOf = (value, kept) =>
+    mayRefill
+      ? Effect.provideService(Effect.suspend(() => copyOf(value, kept)), References.PreventSchedulerYield, true)
+      : copyOf(value, kept)
+
+  const encodeOne = (
     kept: Array<Uint8Array | null> | undefined,
     value: A,
     options: SendOptions | undefined,
     common: Readonly<Record<string, string>>,
     trace: Readonly<Record<string, string>> | undefined
-  ): Effect.fn.Return<EncodedMessage, PulsarError.PulsarError> {
+  ): Effect.Effect<EncodedMessage, PulsarError.PulsarError> => {
     const fields = fieldsOf(options ?? {}, clock)!
-    if (typeof fields === "string") return yield* invalid(fields)
+    if (typeof fields === "string") return invalid(fields)
     const incomplete = incompleteRefusal(fields, topic)
-    if (incomplete !== undefined) return yield* invalid(incomplete)
+    if (incomplete !== undefined) return invalid(incomplete)
     const codecKey = encodeKey?.(value)
-    if (codecKey instanceof PulsarError.EncodeError) return yield* fail(codecKey)
-    if (codecKey !== undefined && fields.partitionKey !== undefined) return yield* invalid(keyGivenTwice)
+    if (codecKey instanceof PulsarError.EncodeError) return fail(codecKey)
+    if (codecKey !== undefined && fields.partitionKey !== undefined) return invalid(keyGivenTwice)
     const givenKey = codecKey ?? options?.key ?? undefined
     // Copy the key and the payload, because the codec and the caller may reuse their buffers.
     const key = givenKey instanceof Uint8Array ? new Uint8Array(givenKey) : givenKey
     const own = recordOf(options?.properties)
-    // Another encoding could refill a synchronous codec's buffer if this fiber yielded before the copy.
-    const payload = yield* Effect.provideService(
-      Effect.suspend(() =>
-        Effect.mapEager(encode(value, codec.onUnsent && kept), (bytes) => bytes && new Uint8Array(bytes))
-      ),
-      References.PreventSchedulerYield,
-      true
-    )
-    return {
+    return Effect.mapEager(payloadOf(value, kept), (payload) => ({
       payload,
       schema: autoProduce === undefined ? codec.schemaInfo : autoProduce.schemaOf(value),
       options: {
@@ -166,19 +173,17 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
         sequenceId: fields.sequenceId,
         replicateTo: fields.replicateTo
       }
-    }
-  })
+    }))
+  }
 
-  const encodeKeeping: Encoder<A>["encodeKeeping"] = Effect.fnUntraced(function*(kept, givenValues, givenOptions) {
+  const encodeKeeping: Encoder<A>["encodeKeeping"] = (kept, givenValues, givenOptions) => {
     const [values, options] = keptCall([givenValues, givenOptions])
-    if (values.length === 0) return []
-    const common = yield* Effect.mapError(evaluate(messageProperties, topic), fail)
+    if (values.length === 0) return Effect.succeed([])
     // `Effect.currentSpan` would build an error for each call without a span.
-    const span = Context.getOrUndefined(yield* Effect.context<never>(), Tracer.ParentSpan)
+    const span = Context.getOrUndefined(Fiber.getCurrent()!.context, Tracer.ParentSpan)
     const trace = span?._tag === "Span" ? propertiesOf(span) : undefined
-    return yield* sideBySide(
-      values,
-      (value, index) =>
+    return Effect.flatMapEager(Effect.mapErrorEager(evaluate(messageProperties, topic), fail), (common) => {
+      const encodeAt = (value: A, index: number) =>
         encodeOne(
           kept,
           value,
@@ -186,13 +191,17 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
           common,
           trace
         )
-    )
-  })
+      return values.length === 1
+        ? Effect.mapEager(encodeAt(values[0], 0), (message) => [message])
+        : sideBySide(values, encodeAt)
+    })
+  }
 
   const watched = CodecRun.watcher(codec, context)
   return {
     topic,
-    encodeAll: (values, options) => Effect.suspend(() => watched((kept) => encodeKeeping(kept, values, options))),
+    encodeAll: (values, options) =>
+      Effect.suspend(() => watched((kept) => Effect.suspend(() => encodeKeeping(kept, values, options)))),
     encodeKeeping,
     reportUnsent: CodecRun.unsentReporter(codec, context)
   }
