@@ -66,23 +66,40 @@ export const queryWithOwnParsers = (db: PgClient, text: string, values: unknown)
   return db.query({ text, types: { getTypeParser } }, values)
 }
 
-/** Runs calls in order. A call that needn't wait begins synchronously. */
-class Queue {
-  #last: Promise<unknown> | undefined
-
-  run(call: () => Promise<Result>): Promise<Result> {
-    const result = (this.#last?.then(call, call) ?? call()).finally(() => {
-      if (this.#last === result) this.#last = undefined
-    })
-    return this.#last = result
+/** Rejects in place of throwing, so that a turn never ends before its promise is stored. */
+const begin = (db: PgClient, text: string, values: unknown): Promise<Result> => {
+  try {
+    return queryWithOwnParsers(db, text, values)
+  } catch (error) {
+    return Promise.reject(error)
   }
 }
 
-interface Turns {
-  readonly all: Queue
-  /** Admits one statement at a time to `all`, so that the query for the transaction's id overtakes the rest. */
-  readonly ordinary: Queue
-  transactionId?: Promise<Result> | undefined
+/** The turns of one connection's statements. A statement that needn't wait begins synchronously. */
+class Turns {
+  #isTaken = false
+  readonly #waiting: Array<() => void> = []
+  #transactionId: Promise<Result> | undefined
+
+  query(db: PgClient, text: string, values: unknown): Promise<Result> {
+    return text === transactionIdStatement
+      ? this.#transactionId ??= this.#inTurn(db, text, values)
+      : this.#inTurn(db, text, values)
+  }
+
+  async #inTurn(db: PgClient, text: string, values: unknown): Promise<Result> {
+    const isForId = text === transactionIdStatement
+    if (this.#isTaken) await new Promise<void>((resolve) => this.#waiting[isForId ? "unshift" : "push"](resolve))
+    this.#isTaken = true
+    try {
+      return await begin(db, text, values)
+    } finally {
+      if (isForId) this.#transactionId = undefined
+      const next = this.#waiting.shift()
+      this.#isTaken = next !== undefined
+      next?.()
+    }
+  }
 }
 
 const turnsOf = new WeakMap<object, Turns>()
@@ -94,10 +111,8 @@ const turnsOf = new WeakMap<object, Turns>()
  * client could be in its next transaction.
  */
 export const queryInTurn = (db: PgClient, text: string, values: unknown): Promise<Result> => {
-  const turns = turnsOf.get(db.connection ?? db) ?? { all: new Queue(), ordinary: new Queue() }
-  turnsOf.set(db.connection ?? db, turns)
-  const run = () => turns.all.run(async () => queryWithOwnParsers(db, text, values))
-  return text === transactionIdStatement
-    ? turns.transactionId ??= run().finally(() => turns.transactionId = undefined)
-    : turns.ordinary.run(run)
+  const connection = db.connection ?? db
+  let turns = turnsOf.get(connection)
+  if (turns === undefined) turnsOf.set(connection, turns = new Turns())
+  return turns.query(db, text, values)
 }
