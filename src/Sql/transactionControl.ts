@@ -45,5 +45,8 @@ const wordsOf = (text: string): ReadonlyArray<string> => {
 const functionBody = / begin atomic (?:end|.*?; end)(?= )/g
 const control = /; (begin|(start|prepare) transaction|commit|end|abort|rollback(?!( \w+)? to )) /
 
+/** Each such statement has one of these words. Most texts have none, and need no parsing. */
+const suspect = /begin|transaction|commit|end|abort|rollback/i
+
 export const controlsTransaction = (text: string): boolean =>
-  control.test(`; ${wordsOf(text).join(" ")} `.replace(functionBody, ""))
+  suspect.test(text) && control.test(`; ${wordsOf(text).join(" ")} `.replace(functionBody, ""))
