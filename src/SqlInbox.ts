@@ -4,6 +4,7 @@
  * The inbox records a message's id in the same SQL transaction in which the handler runs. Import this module as
  * `effect-pulsar/SqlInbox`; the index doesn't load it.
  */
+import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
@@ -18,11 +19,12 @@ import type { Message } from "./Message.ts"
 import * as O from "./options/rules.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { defaultLimit, outsideTransaction, within, withoutSpans } from "./Sql/backgroundQuery.ts"
+import { inTransaction } from "./Sql/foreignTransaction.ts"
 import { createTable, idProperty, isConnectionLost, openTable, reasonOf, tableRule } from "./Sql/table.ts"
-import { poolerAdvice, type WaitsFor, warnOfWaits } from "./Sql/warnings.ts"
-import { inInboxTransaction, withoutCommit } from "./SqlInbox/commitGuard.ts"
+import { makeWarnings, type WaitsFor } from "./Sql/warnings.ts"
+import { BorrowForSeveral, guardedTransaction, withoutCommit } from "./SqlInbox/commitGuard.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
-import { judge, listOf, type Rows, rowsOf, settingsOf } from "./SqlInbox/records.ts"
+import { addRows, judge, type Rows, rowsOf, settingsOf, type Verdict } from "./SqlInbox/records.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
 import { logWarning } from "./Warnings/log.ts"
 
@@ -82,6 +84,15 @@ export interface SqlInbox<A = unknown> {
     handler: (messages: ReadonlyArray<Message<B>>) => Effect.Effect<unknown, E, R>
   ) => (messages: ReadonlyArray<Message<B>>) => Effect.Effect<void, E | SqlError | PulsarError.PulsarError, R>
 }
+
+interface Transaction {
+  /** Whether the inbox has begun it. */
+  readonly isOwn: boolean
+  /** Whether it has a guard against the handler's COMMIT from its start. */
+  readonly isGuarded: boolean
+}
+
+const noDatabase = { _tag: "NoDatabase" } as const
 
 const deleteInterval = Duration.minutes(1)
 
@@ -143,7 +154,9 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
   const sql = yield* openTable(layout, table)
   const { deleteOld, forget, record } = makeIds(sql, table, name)
   const subject = `the inbox ${name}`
-  const withAdvice = poolerAdvice(subject)
+  const withWarnings = makeWarnings(subject)
+  const borrow = yield* BorrowForSeveral
+  const [guarded, unguarded] = [guardedTransaction(sql, borrow), inTransaction(sql)]
   let duplicates = 0
   yield* metered({ inbox: name }, (meter) => meter.counter(duplicatesCounter, () => duplicates))
 
@@ -160,13 +173,13 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
     )
   }
 
-  const idOf = (message: Message<A>): Effect.Effect<string, PulsarError.PulsarError> => {
+  const idOf = (message: Message<A>): string | PulsarError.PulsarError => {
     const id: unknown = ownIdOf?.(message) ?? message.properties[idProperty]
-    if (typeof id === "string" && id !== "") return Effect.succeed(storedForm(id))
+    if (typeof id === "string" && id !== "") return storedForm(id)
     const problem = id === undefined
       ? `message ${message.messageId} has no property ${idProperty}; give the inbox ${name} the option id, for an id from the sender`
       : O.refusalOf(`the id of message ${message.messageId}`, id, "text that is not empty; check the option id")
-    return Effect.fail(PulsarError.invalidConfig("SqlInbox", problem, message.topic))
+    return PulsarError.invalidConfig("SqlInbox", problem, message.topic)
   }
 
   const inPulsarTransaction =
@@ -208,58 +221,81 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
 
   type Handler<B extends A, E, R> = (messages: ReadonlyArray<Message<B>>) => Effect.Effect<unknown, E, R>
 
-  /** The work inside the transaction. Gives the verdict on each message. */
+  /** The work inside the transaction. `rows` has those of each message. Gives the verdict on each. */
   const handleFresh = Effect.fnUntraced(function*<B extends A, E, R>(
-    all: ReadonlyArray<{ readonly message: Message<B>; readonly rows: Rows }>,
+    messages: ReadonlyArray<Message<B>>,
+    rows: ReadonlyArray<Rows>,
     handler: Handler<B, E, R>,
-    waitsFor: WaitsFor,
-    noteConnection: (hasOne: boolean) => void
+    { isGuarded, isOwn }: Transaction,
+    waitsFor: WaitsFor
   ) {
-    noteConnection(true)
-    waitsFor(`the id ${all[0]?.rows.id}${all.length > 1 ? " and others" : ""}; ${heldId}`)
-    const inserted = yield* Effect.tapError(
-      record(all.flatMap(({ rows }) => listOf(rows))),
-      (error) => Effect.sync(() => noteConnection(!isConnectionLost(error)))
-    )
-    const verdicts = judge(all.map(({ rows }) => rows), inserted)
-    const first = all.filter((_, index) => verdicts[index] === "new")
-    waitsFor(first.length > 0 ? undefined : "its commit")
-    if (first.length > 0) {
+    setNote(messages, undefined)
+    waitsFor(`the id ${rows[0]?.id}${rows.length > 1 ? " and others" : ""}; ${heldId}`)
+    const asked = new Set<string>()
+    for (const it of rows) addRows(asked, it)
+    const inserted = yield* Effect.mapError(record(asked), (error) => {
+      if (isOwn && isConnectionLost(error)) setNote(messages, noDatabase)
+      return error
+    })
+    const verdicts = judge(rows, inserted)
+    const fresh = messages.filter((_, index) => verdicts[index] === "new")
+    waitsFor(fresh.length > 0 ? undefined : "its commit")
+    if (fresh.length > 0) {
       const handle = Effect.map(
-        Effect.suspend(() => handler(first.map(({ message }) => message))),
+        Effect.suspend(() => handler(fresh)),
         () => waitsFor("its commit; a synchronous standby may be down")
       )
-      yield* withoutCommit(sql, Effect.suspend(() => forget([...inserted])))(handle)
+      yield* isGuarded ? handle : withoutCommit(sql, Effect.suspend(() => forget([...inserted])))(handle)
     }
     // Only handled messages keep their rows. A declined one will be redelivered although its handler has succeeded.
-    const kept = new Set(first.flatMap(({ message, rows }) => message.isDeclined ? [] : listOf(rows)))
-    const unwanted = [...inserted].filter((row) => !kept.has(row))
-    if (unwanted.length > 0) yield* forget(unwanted)
+    const isKept = (message: Message<B>, index: number) => verdicts[index] === "new" && !message.isDeclined
+    if (messages.every(isKept)) return verdicts
+    const kept = new Set<string>()
+    for (const [index, message] of messages.entries()) if (isKept(message, index)) addRows(kept, rows[index])
+    const unwanted = inserted.difference(kept)
+    if (unwanted.size > 0) yield* forget([...unwanted])
     return verdicts
   })
 
-  const handleAll = Effect.fnUntraced(function*<B extends A, E, R>(
-    messages: ReadonlyArray<Message<B>>,
-    handler: Handler<B, E, R>
-  ) {
-    const mistake = (yield* CurrentTransaction) ? inPulsarTransaction : messages.map(secondSubscription).find(Boolean)
-    if (mistake) return yield* noteRefusal(messages, PulsarError.invalidConfig("SqlInbox", mistake, messages[0]?.topic))
-    const all: Array<{ readonly message: Message<B>; readonly rows: Rows }> = []
-    for (const message of messages) all.push({ message, rows: rowsOf(yield* idOf(message), message) })
-    if (!isIdChecked && all.length > 0) yield* warnOfMessageId(all[0].rows.id, messages[0])
-    // The application's own transaction has its connection already.
-    const isOwn = (yield* Effect.serviceOption(sql.transactionService))._tag === "None"
-    const noteConnection = (hasOne: boolean) => setNote(messages, hasOne || !isOwn ? undefined : { _tag: "NoDatabase" })
-    noteConnection(false)
-    const verdicts = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
-      waitsFor("a connection; the pool may be too small, or the database mute")
-      return inInboxTransaction(sql)(handleFresh(all, handler, waitsFor, noteConnection))
-    }))
-    for (const [index, { message, rows }] of all.entries()) {
-      if (verdicts[index] !== "new") duplicates++
-      if (verdicts[index] === "reused") yield* warnOfReusedId(rows.id, message)
+  const countSkipped = Effect.fnUntraced(
+    function*(messages: ReadonlyArray<Message<A>>, rows: ReadonlyArray<Rows>, verdicts: ReadonlyArray<Verdict>) {
+      for (const [index, message] of messages.entries()) {
+        if (verdicts[index] !== "new") duplicates++
+        if (verdicts[index] === "reused") yield* warnOfReusedId(rows[index].id, message)
+      }
     }
-  })
+  )
+
+  const handleAll = <B extends A, E, R>(given: ReadonlyArray<Message<B>>, handler: Handler<B, E, R>) =>
+    Effect.withFiber((fiber): Effect.Effect<void, E | SqlError | PulsarError.PulsarError, R> => {
+      // The caller may change its list while the transaction waits.
+      const messages = [...given]
+      const mistake = fiber.getRef(CurrentTransaction)
+        ? inPulsarTransaction
+        : messages.map(secondSubscription).find(Boolean)
+      if (mistake) return noteRefusal(messages, PulsarError.invalidConfig("SqlInbox", mistake, messages[0]?.topic))
+      const rows: Array<Rows> = []
+      for (const message of messages) {
+        const id = idOf(message)
+        if (typeof id !== "string") return Effect.fail(id)
+        rows.push(rowsOf(id, message))
+      }
+      const isOwn = Context.getOrUndefined(fiber.context, sql.transactionService) === undefined
+      const isGuarded = isOwn && borrow !== undefined
+      const judged = withWarnings("a connection; the pool may be too small, or the database mute", (waitsFor) => {
+        // The application's own transaction has its connection already.
+        setNote(messages, isOwn ? noDatabase : undefined)
+        const work = handleFresh(messages, rows, handler, { isGuarded, isOwn }, waitsFor)
+        return isGuarded ? guarded(work) : unguarded(work)
+      })
+      const handled = Effect.flatMap(
+        judged,
+        (verdicts) => verdicts.every((it) => it === "new") ? Effect.void : countSkipped(messages, rows, verdicts)
+      )
+      return isIdChecked || rows.length === 0
+        ? handled
+        : Effect.andThen(warnOfMessageId(rows[0].id, messages[0]), handled)
+    })
 
   const onceAll: SqlInbox<A>["onceAll"] = (handler) => (messages) => handleAll(messages, handler)
   const once: SqlInbox<A>["once"] = (handler) => (message) => handleAll([message], () => handler(message))

@@ -4,7 +4,6 @@
  * `send` writes a row in your transaction, and a relay moves the rows to the topic. A message can arrive twice, so give its
  * consumer an `SqlInbox`. Import this module as `effect-pulsar/SqlOutbox`; the index doesn't load it.
  */
-import * as Arr from "effect/Array"
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -19,14 +18,15 @@ import * as O from "./options/rules.ts"
 import * as Producer from "./Producer.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
+import { foreignTransactionIn } from "./Sql/foreignTransaction.ts"
 import { createTable, idProperty, openTable, reasonOf, sqlStateOf, tableRule } from "./Sql/table.ts"
-import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
+import { makeWarnings } from "./Sql/warnings.ts"
 import { type Backlog, backlog, monitor, type MonitorOptions } from "./SqlOutbox/backlog.ts"
-import { makeCallOrder } from "./SqlOutbox/callOrder.ts"
-import { briefAfterClose, untilClosed } from "./SqlOutbox/closing.ts"
+import { makeCallOrder, OuterCall } from "./SqlOutbox/callOrder.ts"
+import { briefAfterClose, OutboxClosed, untilClosed } from "./SqlOutbox/closing.ts"
 import { relay, type RelayOptions } from "./SqlOutbox/relay.ts"
 import { watchRollbacks } from "./SqlOutbox/rollbacks.ts"
-import { layout, metadataProblem, rowOf } from "./SqlOutbox/row.ts"
+import { layout, metadataProblem, type Row, rowOf, storedSchemaOf } from "./SqlOutbox/row.ts"
 import { locate, makeRows } from "./SqlOutbox/rows.ts"
 import { wakeRelays } from "./SqlOutbox/running.ts"
 import { remove, type RemovedRow, waiting, type WaitingOptions, type WaitingRow } from "./SqlOutbox/waitingRows.ts"
@@ -140,7 +140,7 @@ export interface SqlOutbox<A> {
   readonly remove: (id: string) => Effect.Effect<Option.Option<RemovedRow>, PulsarError.PulsarError | SqlError>
 }
 
-/** The most rows in one INSERT. A statement may have 32,767 parameters, and each row needs 5. */
+/** The most rows in one INSERT. A statement may have 32,767 parameters, and each row needs 4. */
 const rowsPerInsert = 1000
 
 /** How far a call of `sendAll` has come. */
@@ -213,8 +213,9 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
   }
   const sql = yield* openTable(layout, table)
   const rows = makeRows(sql, table, topic, yield* locate(sql, table))
-  const subject = `${topic}: the outbox`
-  const withAdvice = poolerAdvice(subject)
+  const withWarnings = makeWarnings(`${topic}: the outbox`)
+  const closed = yield* OutboxClosed
+  const { codec } = options.topic
 
   const onRollback = yield* watchRollbacks(sql)
   const reportRollback = (payloads: Progress["payloads"]) => (isCertain: boolean) => {
@@ -229,81 +230,89 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
       if (isWatching) return turn
       isWatching = true
       const awaited = "an earlier send of its transaction, whose codec or store may be slow, or may await a later send"
-      return warnOfWaits(subject, (waitsFor) => {
-        waitsFor(awaited)
-        return turn
-      }).pipe(Effect.ensuring(Effect.sync(() => isWatching = false)))
+      return withWarnings(awaited, () => turn).pipe(Effect.ensuring(Effect.sync(() => isWatching = false)))
     })
 
-  const store = Effect.fnUntraced(
-    function*(
-      progress: Progress,
-      turn: Effect.Effect<void> | undefined,
-      ...[values, sendOptions]: Parameters<SqlOutbox<A>["sendAll"]>
-    ) {
-      const messages = yield* untilClosed(encodeKeeping(progress.payloads, values, sendOptions), topic)
-      if (messages.some(({ options }) => options.sequenceId !== undefined)) {
-        const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
-        return yield* PulsarError.invalidConfig("send", message, topic)
-      }
-      if (turn !== undefined) yield* watchingOne(turn)
-      // Call `afterCommit` before the insert. It dies if this fiber has outlived its SQL transaction, and no row must be written
-      // then.
-      yield* sql.afterCommit(wakeRelays(rows))
-      const ids = messages.map(() => randomUUID())
-      const stored = messages.map(({ options, ...message }, index) =>
-        rowOf({ ...message, options: { ...options, properties: { ...options.properties, [idProperty]: ids[index] } } })
-      )
-      for (const [index, row] of stored.entries()) {
-        const problem = metadataProblem(row)
-        if (problem === undefined) continue
-        yield* logWarning(
-          "outbox_row_too_large",
-          topic,
-          `${topic}: the message ${ids[index]} may hold up the outbox, because ${problem}`
-        )
-      }
-      const watched = progress.payloads.filter((it) => it !== null && options.topic.codec.needsOnUnsent?.(it) !== false)
-      let transaction: string | undefined
-      for (const some of Arr.chunksOf(stored, rowsPerInsert)) {
-        transaction = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
-          waitsFor(`an insert into ${table}, which may be locked`)
-          progress.insertsBegun++
-          return rows.insert(some, watched.length > 0)
-        }))
-      }
-      if (transaction !== undefined) yield* onRollback(transaction, reportRollback(watched))
-      return ids
+  const wakeAfterCommit = sql.afterCommit(wakeRelays(rows))
+  const awaitedInsert = `an insert into ${table}, which may be locked`
+  const { schemaInfo } = codec
+  const storedSchema = storedSchemaOf(schemaInfo)
+
+  const rowWithId = ({ options, payload, schema }: Producer.EncodedMessage, id: string): Row => {
+    const properties = { ...options.properties }
+    // A computed name in the literal would be several times slower.
+    properties[idProperty] = id
+    return rowOf(
+      { payload, schema, options: { ...options, properties } },
+      schema === schemaInfo ? storedSchema : undefined
+    )
+  }
+
+  const store = Effect.fnUntraced(function*(
+    progress: Progress,
+    turn: Effect.Effect<void> | undefined,
+    values: ReadonlyArray<A>,
+    sendOptions: Parameters<SqlOutbox<A>["sendAll"]>[1]
+  ) {
+    const messages = yield* untilClosed(encodeKeeping(progress.payloads, values, sendOptions), closed, topic)
+    if (messages.some(({ options }) => options.sequenceId !== undefined)) {
+      const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
+      return yield* PulsarError.invalidConfig("send", message, topic)
     }
-  )
+    if (turn !== undefined) yield* watchingOne(turn)
+    // Call `afterCommit` before the insert. It dies if this fiber has outlived its SQL transaction, and no row must be written
+    // then.
+    yield* wakeAfterCommit
+    const ids: Array<string> = []
+    const stored: Array<Row> = []
+    for (const message of messages) {
+      const id = randomUUID()
+      const row = rowWithId(message, id)
+      ids.push(id)
+      stored.push(row)
+      const problem = metadataProblem(row)
+      if (problem === undefined) continue
+      const line = `${topic}: the message ${id} may hold up the outbox, because ${problem}`
+      yield* logWarning("outbox_row_too_large", topic, line)
+    }
+    const watched = progress.payloads.filter((it) => it !== null && codec.needsOnUnsent?.(it) !== false)
+    let transaction: string | undefined
+    for (let start = 0; start < stored.length; start += rowsPerInsert) {
+      transaction = yield* withWarnings(awaitedInsert, () => {
+        progress.insertsBegun++
+        return rows.insert(stored.slice(start, start + rowsPerInsert), watched.length > 0)
+      })
+    }
+    if (transaction !== undefined) yield* onRollback(transaction, reportRollback(watched))
+    return ids
+  })
 
-  const inOrder = makeCallOrder()
+  const enter = makeCallOrder()
   const sendAll: SqlOutbox<A>["sendAll"] = (values, sendOptions) =>
-    Effect.contextWith((context: Context.Context<never>) => {
-      const level = Context.getOrUndefined(context, sql.transactionService)
-      if (level === undefined) {
-        const message = "the outbox needs an SQL transaction; call send inside withTransaction of the same SqlClient"
-        return PulsarError.notAllowed("send", message, topic)
-      }
-      const progress: Progress = { payloads: [], insertsBegun: 0 }
-      return Effect.uninterruptibleMask((restore) =>
-        Effect.onError(
-          restore(inOrder(level, (turn) => store(progress, turn, values, sendOptions))),
-          (cause) =>
-            cleanUpWithin(
-              briefAfterClose(reportUnsent(progress.payloads, unsentOf(cause, progress, topic))),
-              "30 seconds",
-              restore
-            )
-        )
-      )
-    })
+    Effect.uninterruptibleMask((restore) =>
+      Effect.withFiber((fiber) => {
+        const level = Context.getOrUndefined(fiber.context, sql.transactionService)
+        if (level === undefined) {
+          const message = "the outbox needs an SQL transaction; call send inside withTransaction of the same SqlClient"
+          return PulsarError.notAllowed("send", message, topic)
+        }
+        const progress: Progress = { payloads: [], insertsBegun: 0 }
+        const { call, leave, turn } = enter(level, foreignTransactionIn(sql, fiber.context), fiber.getRef(OuterCall))
+        const stored = Effect.provideService(store(progress, turn, values, sendOptions), OuterCall, call)
+        return Effect.onExit(restore(stored), (exit) => {
+          leave()
+          if (exit._tag === "Success") return Effect.void
+          const report = reportUnsent(progress.payloads, unsentOf(exit.cause, progress, topic))
+          return cleanUpWithin(briefAfterClose(report, closed), "30 seconds", restore)
+        })
+      })
+    )
 
   return {
     topic,
     send: (value, sendOptions) => Effect.map(sendAll([value], sendOptions), ([id]) => id),
     sendAll,
-    relay: (relayOptions) => relay(rows, options.topic.codec, relayOptions),
+    relay: (relayOptions) => relay(rows, codec, relayOptions),
     backlog: backlog(rows),
     monitor: (monitorOptions) => monitor(rows, monitorOptions),
     waiting: (waitingOptions) => waiting(rows, waitingOptions),

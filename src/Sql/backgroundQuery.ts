@@ -10,6 +10,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import type { SqlClient } from "effect/sql/SqlClient"
+import type { Borrower } from "effect/sql/SqlConnection"
 import { SqlError, StatementTimeoutError } from "effect/sql/SqlError"
 
 /** The time limit of work that has no option for it. */
@@ -61,19 +62,25 @@ export const within =
         Effect.onInterrupt(() => Fiber.interrupt(fiber))
       ))
 
+const borrowFrom = (sql: SqlClient): Borrower => (use) => Effect.scoped(Effect.flatMap(sql.reserve, use))
+
 /** Like `withTransaction`, whose BEGIN, COMMIT and ROLLBACK can't be interrupted, and so would keep a mute connection for ever. */
 export const transactionBetween =
   (begin: string, commit: string, explain = (error: SqlError): Effect.Effect<never, SqlError> => Effect.fail(error)) =>
-  (sql: SqlClient) =>
+  (sql: SqlClient, borrow = borrowFrom(sql)) =>
   <A, E, R>(work: Effect.Effect<A, E, R>) =>
-    Effect.scoped(Effect.flatMap(sql.reserve, (connection) => {
+    borrow((connection) => {
       const run = (statement: string) => connection.executeUnprepared(statement, [], undefined)
-      return run(begin).pipe(
-        Effect.andThen(Effect.provideService(work, sql.transactionService, [connection, 0])),
-        Effect.tap(() => Effect.catch(run(commit), explain)),
-        Effect.onError(() => Effect.ignore(Effect.timeout(Effect.interruptible(run(endings.rollback)), rollbackLimit)))
+      const worked = Effect.andThen(run(begin), Effect.provideService(work, sql.transactionService, [connection, 0]))
+      const committed = Effect.flatMap(
+        worked,
+        (result) => Effect.matchEffect(run(commit), { onFailure: explain, onSuccess: () => Effect.succeed(result) })
       )
-    }))
+      return Effect.onError(
+        committed,
+        () => Effect.ignore(Effect.timeout(Effect.interruptible(run(endings.rollback)), rollbackLimit))
+      )
+    })
 
 /**
  * It is READ COMMITTED, so that each statement sees what a lock's previous holder has done. It doesn't ask for READ WRITE,

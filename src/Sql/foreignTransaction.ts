@@ -7,28 +7,33 @@
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
-import * as Fiber from "effect/Fiber"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { Connection } from "effect/sql/SqlConnection"
 import type { SqlError } from "effect/sql/SqlError"
-import type { Fragment } from "effect/sql/Statement"
 import { refusal } from "./table.ts"
 
-interface Foreign {
-  readonly condition: Effect.Effect<Fragment, SqlError>
-  /** The transaction's id. Undefined if the database hasn't told it. */
-  readonly id: Effect.Effect<string | undefined>
+export interface ForeignTransaction {
+  /** The application's object for the transaction. Effect's own object is a new one for each call. */
+  readonly level: object
+  readonly id: Effect.Effect<string, SqlError>
 }
 
-export const ForeignTransaction = Context.Reference<Foreign | undefined>("effect-pulsar/Sql/ForeignTransaction", {
-  defaultValue: () => undefined
-})
+/** A connection of the promise API. That API has no spans or transformers for statements, so they can skip the SQL client. */
+export interface DirectConnection extends Connection {
+  /** Undefined for a connection that this package has borrowed. */
+  readonly foreign: ForeignTransaction | undefined
+}
 
-/** The condition that a statement runs in the foreign transaction. Undefined in one of Effect's. */
-export const foreignCondition = Effect.flatMap(
-  ForeignTransaction,
-  (foreign): Effect.Effect<Fragment | undefined, SqlError> => foreign?.condition ?? Effect.undefined
-)
+const isDirect = (connection: Connection): connection is DirectConnection => "foreign" in connection
+
+const directConnectionIn = (sql: SqlClient, context: Context.Context<never>): DirectConnection | undefined => {
+  const connection = Context.getOrUndefined(context, sql.transactionService)?.[0]
+  return connection !== undefined && isDirect(connection) ? connection : undefined
+}
+
+/** Undefined in a transaction of Effect's or of this package's, and outside any. */
+export const foreignTransactionIn = (sql: SqlClient, context: Context.Context<never>) =>
+  directConnectionIn(sql, context)?.foreign
 
 export const notInTransaction = Effect.suspend(() =>
   refusal("there is no open SQL transaction; pass the transaction and not the pool, and await this call before it ends")
@@ -36,33 +41,38 @@ export const notInTransaction = Effect.suspend(() =>
 
 export const transactionIdStatement = "SELECT txid_current()::text AS id"
 
-/** The work begins at once, so that it reads its arguments before they change. */
-export const joinTransaction = (sql: SqlClient, connection: Connection) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
-  Effect.flatMap(
-    Effect.forkChild(connection.executeValues(transactionIdStatement, []), { startImmediately: true }),
-    (asked) => {
-      const condition = Effect.map(
-        Fiber.join(asked),
-        ([[id]]) => sql`txid_current_if_assigned() = ${String(id)}::bigint`
-      )
-      const id = Effect.map(
-        Fiber.await(asked),
-        (exit) => exit._tag === "Success" ? String(exit.value[0][0]) : undefined
-      )
-      return work.pipe(
-        Effect.provideService(ForeignTransaction, { condition, id }),
-        Effect.provideService(sql.transactionService, [connection, 0])
-      )
-    }
-  )
+/**
+ * Makes a statement that does nothing once a foreign transaction has ended. `textOf` gets the condition for that, and uses the
+ * placeholders from `$1` to that of `parameters`. It is called here, and not for each run.
+ */
+export const guardedStatement = (
+  sql: SqlClient,
+  form: "values" | "valuesUnprepared",
+  parameters: number,
+  textOf: (isOpen: string) => string
+) => {
+  const [own, guarded] = [textOf("true"), textOf(`txid_current_if_assigned() = $${parameters + 1}::bigint`)]
+  return (values: ReadonlyArray<unknown>): Effect.Effect<ReadonlyArray<ReadonlyArray<unknown>>, SqlError> =>
+    Effect.withFiber(({ context }) => {
+      const connection = directConnectionIn(sql, context)
+      if (connection === undefined) return sql.unsafe(own, values)[form]
+      if (connection.foreign === undefined) return connection.executeValues(own, values)
+      return Effect.flatMap(connection.foreign.id, (id) => connection.executeValues(guarded, [...values, id]))
+    })
+}
 
 /**
  * Like `withTransaction`. A foreign transaction must still be sound after the work: following a statement that has failed, its COMMIT
  * would roll back without an error.
  */
-export const inTransaction = (sql: SqlClient) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
-  Effect.flatMap(foreignCondition, (isOpen) =>
-    isOpen === undefined ? sql.withTransaction(work) : Effect.tap(
-      work,
-      Effect.flatMap(sql`SELECT 1 WHERE ${isOpen}`, ({ length }) => length > 0 ? Effect.void : notInTransaction)
-    ))
+export const inTransaction = (sql: SqlClient) => {
+  const check = guardedStatement(sql, "values", 0, (isOpen) => `SELECT 1 WHERE ${isOpen}`)
+  const requireOpen = Effect.flatMap(check([]), ({ length }) => length > 0 ? Effect.void : notInTransaction)
+  return <A, E, R>(work: Effect.Effect<A, E, R>) =>
+    Effect.withFiber(({ context }): Effect.Effect<A, E | SqlError, R> => {
+      const foreign = foreignTransactionIn(sql, context)
+      return foreign === undefined
+        ? sql.withTransaction(work)
+        : Effect.andThen(foreign.id, Effect.tap(work, requireOpen))
+    })
+}

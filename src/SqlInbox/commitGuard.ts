@@ -8,9 +8,10 @@ import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
+import type { Borrower } from "effect/sql/SqlConnection"
 import { isSqlError, type SqlError } from "effect/sql/SqlError"
 import { endings, rolledBack, transactionBetween } from "../Sql/backgroundQuery.ts"
-import { ForeignTransaction, inTransaction } from "../Sql/foreignTransaction.ts"
+import { foreignTransactionIn } from "../Sql/foreignTransaction.ts"
 import { reasonOf, refusal, sqlStateOf } from "../Sql/table.ts"
 
 const [inFailedTransaction, noSuchCursor] = ["25P02", "34000"]
@@ -27,7 +28,8 @@ const declare = (name: string) => `DECLARE ${name} CURSOR WITH HOLD FOR ${failin
 /** The other guards count from 1. */
 const firstName = "pulsar_inbox_guard_0"
 
-const guardedTransaction = transactionBetween(
+/** Runs work in a new transaction under a guard. It needs the connections of {@link BorrowForSeveral}. */
+export const guardedTransaction = transactionBetween(
   `BEGIN; ${declare(firstName)}`,
   `CLOSE ${firstName}; ${endings.commit}`,
   (error) => {
@@ -41,16 +43,12 @@ const guardedTransaction = transactionBetween(
 )
 
 /**
- * Whether the inbox begins a transaction on a driver that takes several statements in one text, as `pg` does. The guard then travels
- * with BEGIN and COMMIT, which saves two round trips.
+ * Borrows connections that take several statements in one text, as those of `pg` do. In a transaction that the inbox begins, the guard then
+ * travels with BEGIN and COMMIT, which saves two round trips. An inbox reads it when it is made.
  */
-export const GuardsWholeTransaction = Context.Reference<boolean>("effect-pulsar/SqlInbox/GuardsWholeTransaction", {
-  defaultValue: () => false
+export const BorrowForSeveral = Context.Reference<Borrower | undefined>("effect-pulsar/SqlInbox/BorrowForSeveral", {
+  defaultValue: () => undefined
 })
-
-/** Runs work in an inbox's transaction. The work must put its handler under {@link withoutCommit}. */
-export const inInboxTransaction = (sql: SqlClient) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
-  GuardsWholeTransaction.use((isWhole) => (isWhole ? guardedTransaction : inTransaction)(sql)(work))
 
 /** Several guards can share a transaction. Their names are reused, because `pg_stat_statements` keeps a row for each text. */
 const freeNames: Array<string> = []
@@ -63,7 +61,6 @@ let names = 0
 export const withoutCommit =
   (sql: SqlClient, forget: Effect.Effect<void, SqlError>) => <A, E, R>(handler: Effect.Effect<A, E, R>) =>
     Effect.withFiber((fiber): Effect.Effect<A, E | SqlError, R> => {
-      if (fiber.getRef(GuardsWholeTransaction)) return handler
       const name = freeNames.pop() ?? `pulsar_inbox_guard_${++names}`
       const run = (statement: string) => sql.unsafe(statement).unprepared
       const closeOwn = () => Effect.catch(run(`CLOSE ${name}`), (error) =>
@@ -78,7 +75,7 @@ export const withoutCommit =
         run(
           `DO 'BEGIN IF EXISTS (SELECT FROM pg_cursors WHERE name = ''${name}'') THEN EXECUTE ''CLOSE ${name}''; END IF; END'`
         )
-      const guarded = fiber.getRef(ForeignTransaction) === undefined
+      const guarded = foreignTransactionIn(sql, fiber.context) === undefined
         ? Effect.tap(Effect.catchIf(handler, isOfGuard, () => refusal(advice)), closeOwn)
         : Effect.tap(Effect.tapCause(handler, () => Effect.ignore(Effect.andThen(forget, closeForeign))), closeForeign)
       return Effect.ensuring(Effect.andThen(run(declare(name)), guarded), Effect.sync(() => freeNames.push(name)))

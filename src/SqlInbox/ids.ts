@@ -4,10 +4,11 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
+import type { SqlError } from "effect/sql/SqlError"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
-import { foreignCondition } from "../Sql/foreignTransaction.ts"
+import { guardedStatement } from "../Sql/foreignTransaction.ts"
 import { type Layout, notDeleted, refusal } from "../Sql/table.ts"
 
 export const layout: Layout = {
@@ -38,39 +39,43 @@ export const storedForm = (text: string): string => {
 /** All ids here are in their stored form. They include the further rows of `records.ts`. */
 export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
   const [from, name] = [sql.literal(table), storedForm(inbox)]
-  const always = sql.literal("true")
-  const isOpen = Effect.map(foreignCondition, (condition) => condition ?? always)
-  const setOf = (ids: ReadonlyArray<string>) => sql`json_array_elements_text(${JSON.stringify(ids)}::text::json)`
+  const givenIds = "json_array_elements_text($2::text::json)"
+  // The ids return in hex, because a parser could take one for JSON or a date.
+  const insert = guardedStatement(
+    sql,
+    "values",
+    2,
+    (isOpen) => `INSERT INTO ${table} (name, id) SELECT $1::text, id FROM ${givenIds} AS id WHERE ${isOpen}
+    ON CONFLICT (name, id) DO NOTHING RETURNING 'x' || encode(convert_to(id, 'UTF8'), 'hex') AS id`
+  )
+  // It is a SELECT, because TypeORM gives the result of a DELETE in another form.
+  const remove = guardedStatement(sql, "valuesUnprepared", 2, (isOpen) => `WITH deleted AS (
+      DELETE FROM ${table} WHERE name = $1 AND id = ANY (ARRAY(SELECT ${givenIds})) AND ${isOpen} RETURNING 1
+    ) SELECT 1 FROM deleted`)
 
   return {
-    /**
-     * Inserts the ids, and returns those that were not in the table yet. They are
-     * sorted, so that two transactions can't deadlock. They return in hex, because a parser could take an id for JSON or a date.
-     */
-    record: Effect.fnUntraced(function*(ids: ReadonlyArray<string>) {
-      const asked = new Set(ids)
-      const rows = yield* sql`
-        INSERT INTO ${from} (name, id)
-        SELECT ${name}::text, id FROM ${setOf([...asked].sort())} AS id WHERE ${yield* isOpen}
-        ON CONFLICT (name, id) DO NOTHING
-        RETURNING 'x' || encode(convert_to(id, 'UTF8'), 'hex') AS id`.values
-      const fresh = new Set(rows.map(([id]) => Buffer.from(String(id).slice(1), "hex").toString()))
-      if ([...fresh].every((id) => asked.has(id))) return fresh
-      return yield* refusal(
-        `${table} has returned an id that the inbox didn't insert; look for a trigger or a parser that changes it`
-      )
-    }),
+    /** Inserts the ids, and returns those that were not in the table yet. They are sorted, so that two transactions can't deadlock. */
+    record: (asked: ReadonlySet<string>): Effect.Effect<ReadonlySet<string>, SqlError> =>
+      Effect.flatMap(insert([name, JSON.stringify([...asked].sort())]), (rows) => {
+        const fresh = new Set<string>()
+        for (const row of rows) {
+          const id = Buffer.from(String(row[0]).slice(1), "hex").toString()
+          if (!asked.has(id)) {
+            return refusal(
+              `${table} has returned an id that the inbox didn't insert; look for a trigger or a parser that changes it`
+            )
+          }
+          fresh.add(id)
+        }
+        return Effect.succeed(fresh)
+      }),
 
-    /** Deletes ids that this transaction has recorded. It is a SELECT, because TypeORM gives the result of a DELETE in another form. */
-    forget: Effect.fnUntraced(function*(ids: ReadonlyArray<string>) {
-      const { length } = yield* sql`
-        WITH deleted AS (
-          DELETE FROM ${from} WHERE name = ${name} AND id = ANY (ARRAY(SELECT ${
-            setOf(ids)
-          })) AND ${yield* isOpen} RETURNING 1
-        ) SELECT 1 FROM deleted`.unprepared
-      if (length !== ids.length) yield* notDeleted(length, ids.length)
-    }),
+    /** Deletes ids that this transaction has recorded. */
+    forget: (ids: ReadonlyArray<string>): Effect.Effect<void, SqlError> =>
+      Effect.flatMap(
+        remove([name, JSON.stringify(ids)]),
+        ({ length }) => length === ids.length ? Effect.void : notDeleted(length, ids.length)
+      ),
 
     /** Deletes the oldest of the ids that are older than `keep`. Gives whether there may be more. */
     deleteOld: (keep: Duration.Duration) =>

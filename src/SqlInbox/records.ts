@@ -9,6 +9,7 @@ import { hash } from "node:crypto"
 import * as Content from "../ClaimCheck/content.ts"
 import * as Framing from "../ClaimCheck/framing.ts"
 import type { Settings } from "../Consumer/settings.ts"
+import { BoundedMap } from "../internal/boundedMap.ts"
 import type { Envelope } from "../Message.ts"
 import { property } from "../Producer/forwarding/letterProperties.ts"
 import { baseOf } from "../TopicName.ts"
@@ -47,35 +48,47 @@ const originOf = (message: Envelope): string => {
 /** The digests only tell the messages of one id apart, so 96 bits are plenty. */
 const digestLength = 24
 
+/** An inbox sees few origins, and needn't hash one for each message. */
+const originDigests = new BoundedMap<string, string>(1000)
+
+const originDigestOf = (origin: string): string => {
+  let digest = originDigests.get(origin)
+  if (digest === undefined) originDigests.set(origin, digest = sha256(origin).slice(0, digestLength))
+  return digest
+}
+
 /** `id` is in its stored form. */
 export const rowsOf = (id: string, message: Envelope): Rows => {
   const digest = digestOf(message)
   return {
     id,
     described: `${id}\\described`,
-    origin: `${id}\\origin:${sha256(originOf(message)).slice(0, digestLength)}`,
+    origin: `${id}\\origin:${originDigestOf(originOf(message))}`,
     payload: digest && `${id}\\payload:${digest.slice(0, digestLength)}`
   }
 }
 
-export const listOf = ({ described, id, origin, payload }: Rows): Array<string> =>
-  payload === undefined ? [id, described, origin] : [id, described, origin, payload]
+/** Adds a message's rows to a set. */
+export const addRows = (set: Set<string>, { described, id, origin, payload }: Rows): void => {
+  set.add(id).add(described).add(origin)
+  if (payload !== undefined) set.add(payload)
+}
 
 /** `"reused"` is a message that is skipped although its payload has not come before. */
 export type Verdict = "new" | "duplicate" | "reused"
 
 /** Judges a group's messages in order. `inserted` has those of their rows that the table lacked. */
 export const judge = (group: ReadonlyArray<Rows>, inserted: ReadonlySet<string>): Array<Verdict> => {
-  const lacking = new Set(inserted)
-  const has = (row: string | undefined) => row !== undefined && !lacking.has(row)
-  return group.map((rows) => {
+  const ofEarlier = new Set<string>()
+  const has = (row: string | undefined) => row !== undefined && (!inserted.has(row) || ofEarlier.has(row))
+  return group.map((rows, index) => {
     const { described, id, origin, payload } = rows
     if (has(id) && !has(described)) return "duplicate"
     // An operator deletes the row of an id to have its message handled again. Expiry takes both rows.
     const isReleased = !has(id) && has(described)
     if (!isReleased && has(payload)) return "duplicate"
     if (!isReleased && has(origin)) return payload === undefined ? "duplicate" : "reused"
-    for (const row of listOf(rows)) lacking.delete(row)
+    if (index + 1 < group.length) addRows(ofEarlier, rows)
     return "new"
   })
 }

@@ -4,7 +4,7 @@
 import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
-import { ForeignTransaction } from "../Sql/foreignTransaction.ts"
+import type { ForeignTransaction } from "../Sql/foreignTransaction.ts"
 
 /** A call of `send`. A fiber that its codec starts may outlive it. */
 export interface Call {
@@ -16,23 +16,23 @@ export const OuterCall = Context.Reference<Call | undefined>("effect-pulsar/SqlO
   defaultValue: () => undefined
 })
 
-/** The application's object for a transaction of another library. Effect's own object is a new one for each call there. */
-export const ForeignLevel = Context.Reference<object | undefined>("effect-pulsar/SqlOutbox/ForeignLevel", {
-  defaultValue: () => undefined
-})
-
 /** A call in the list of its level's running calls. */
-interface Place {
+interface Place extends Call {
   before: Place | undefined
-  behind?: Place | undefined
+  behind: Place | undefined
   /** One object of the application can serve several transactions, as a pool's client does. */
-  readonly transactionId: Effect.Effect<string | undefined>
-  readonly ended: Deferred.Deferred<void>
+  readonly foreign: ForeignTransaction | undefined
+  /** It is made by the first call that waits for this one. */
+  ended: Deferred.Deferred<void> | undefined
 }
+
+/** Undefined if the database hasn't told it. */
+const transactionIdOf = ({ foreign }: Place) => Effect.orElseSucceed(foreign?.id ?? Effect.undefined, () => undefined)
 
 const awaitEarlier = Effect.fnUntraced(function*(place: Place) {
   for (let other = place.before; other !== undefined; other = other.before) {
-    if ((yield* place.transactionId) === (yield* other.transactionId)) yield* Deferred.await(other.ended)
+    const isSame = (yield* transactionIdOf(place)) === (yield* transactionIdOf(other))
+    if (isSame && !other.isOver) yield* Deferred.await(other.ended ??= Deferred.makeUnsafe())
   }
 })
 
@@ -40,28 +40,25 @@ export const makeCallOrder = () => {
   /** The last running call of each transaction level. */
   const lasts = new WeakMap<object, Place | undefined>()
 
-  /** Starts `work` at once. Its argument `turn` waits for the end of the level's earlier calls, and is undefined if it needn't. */
-  return <A, E, R>(ownLevel: object, work: (turn: Effect.Effect<void> | undefined) => Effect.Effect<A, E, R>) =>
-    Effect.uninterruptibleMask((restore) =>
-      Effect.withFiber<A, E, R>((fiber) => {
-        const level = fiber.getRef(ForeignLevel) ?? ownLevel
-        const transactionId = fiber.getRef(ForeignTransaction)?.id ?? Effect.undefined
-        const place: Place = { before: lasts.get(level), transactionId, ended: Deferred.makeUnsafe() }
-        if (place.before !== undefined) place.before.behind = place
-        lasts.set(level, place)
-        const call = { isOver: false }
-        // The outer call may await this one, and so would all calls behind it.
-        const isInner = fiber.getRef(OuterCall)?.isOver === false
-        const turn = isInner || place.before === undefined ? undefined : awaitEarlier(place)
-        const leave = Effect.sync(() => {
-          call.isOver = true
-          const { before, behind } = place
-          if (before !== undefined) before.behind = behind
-          if (behind !== undefined) behind.before = before
-          else lasts.set(level, before)
-          Deferred.doneUnsafe(place.ended, Effect.void)
-        })
-        return Effect.ensuring(restore(Effect.provideService(work(turn), OuterCall, call)), leave)
-      })
-    )
+  /**
+   * Puts a call behind the running ones of its level. The caller must `leave` however it ends, and provide `call` as the `OuterCall` of its
+   * encoding. `turn` waits for the end of the earlier calls, and is undefined if it needn't.
+   */
+  return (ownLevel: object, foreign: ForeignTransaction | undefined, outer: Call | undefined) => {
+    const level = foreign?.level ?? ownLevel
+    const place: Place = { isOver: false, before: lasts.get(level), behind: undefined, foreign, ended: undefined }
+    if (place.before !== undefined) place.before.behind = place
+    lasts.set(level, place)
+    // The outer call may await this one, and so would all calls behind it.
+    const turn = outer?.isOver === false || place.before === undefined ? undefined : awaitEarlier(place)
+    const leave = () => {
+      place.isOver = true
+      const { before, behind, ended } = place
+      if (before !== undefined) before.behind = behind
+      if (behind !== undefined) behind.before = before
+      else lasts.set(level, before)
+      if (ended !== undefined) Deferred.doneUnsafe(ended, Effect.void)
+    }
+    return { call: place as Call, turn, leave }
+  }
 }

@@ -47,16 +47,25 @@ export const metadataProblem = ({ options }: Pick<Row, "options">): string | und
 const toBase64 = (bytes: Uint8Array) => Buffer.from(bytes).toString("base64")
 const fromBase64 = (text: string | undefined) => text === undefined ? undefined : Buffer.from(text, "base64")
 
-export const rowOf = ({ options: { key, orderingKey, ...rest }, payload, schema }: EncodedMessage): Row => ({
-  format,
-  options: JSON.stringify({
-    ...(key instanceof Uint8Array ? { keyBytes: toBase64(key) } : { key }),
+export const storedSchemaOf = (schema: SchemaInfo | undefined): Row["schema"] =>
+  schema === undefined ? null : JSON.stringify({ ...schema, data: toBase64(schema.data) })
+
+/** A caller that has the message's schema in its stored form can pass that. */
+export const rowOf = (message: EncodedMessage, schema = storedSchemaOf(message.schema)): Row => {
+  const { deliverAt, eventTime, key, nullKey, orderingKey, properties, replicateTo } = message.options
+  const isBinary = key instanceof Uint8Array
+  const options = JSON.stringify({
+    key: isBinary ? undefined : key,
+    keyBytes: isBinary ? toBase64(key) : undefined,
     orderingKey: orderingKey && toBase64(orderingKey),
-    ...rest
-  }),
-  schema: schema === undefined ? null : JSON.stringify({ ...schema, data: toBase64(schema.data) }),
-  payload
-})
+    nullKey,
+    properties,
+    eventTime,
+    deliverAt,
+    replicateTo
+  })
+  return { format, options, schema, payload: message.payload }
+}
 
 /**
  * Converts rows to messages, or fails with the reason why a row can't be read. Consecutive rows with the same schema share

@@ -11,7 +11,7 @@ import type { SqlClient } from "effect/sql/SqlClient"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
-import { foreignCondition, notInTransaction } from "../Sql/foreignTransaction.ts"
+import { guardedStatement, notInTransaction } from "../Sql/foreignTransaction.ts"
 import { notDeleted, refusal } from "../Sql/table.ts"
 import { transactionName } from "./rollbacks.ts"
 import type { Row } from "./row.ts"
@@ -44,13 +44,29 @@ const listedBytes = 16 * 1024
 
 export type Rows = ReturnType<typeof makeRows>
 
-/** Where the table's name leads on the current connection, as `database.schema`. */
-const locationOf = (sql: SqlClient, table: string) => sql`(
-    SELECT current_database() || '.' || relnamespace::regnamespace::text FROM pg_class WHERE oid = ${table}::text::regclass::oid
-  )`
+/** Where the table's name in this parameter leads on the current connection, as `database.schema`. */
+const locationOf = (placeholder: string) =>
+  `(SELECT current_database() || '.' || relnamespace::regnamespace::text FROM pg_class WHERE oid = ${placeholder}::text::regclass::oid)`
 
 export const locate = (sql: SqlClient, table: string) =>
-  Effect.map(sql`SELECT ${locationOf(sql, table)}`.valuesUnprepared, ([[it]]) => String(it))
+  Effect.map(sql.unsafe(`SELECT ${locationOf("$1")}`, [table]).valuesUnprepared, ([[it]]) => String(it))
+
+const sentTypes = ["smallint", "text", "text", "bytea"]
+
+/** Its parameters are the topic, the table's name and its home, and then the columns of each row. */
+const insertStatement = (sql: SqlClient, table: string, count: number, isWatched: boolean) => {
+  let parameters = 3
+  const rows = Arr.makeBy(count, () => `(${sentTypes.map((type) => `$${++parameters}::${type}`).join(", ")})`)
+  return guardedStatement(
+    sql,
+    "values",
+    parameters,
+    (isOpen) => `INSERT INTO ${table} (topic, format, options, schema, payload)
+    SELECT $1::text, * FROM (VALUES ${rows.join(", ")}) AS sent
+    WHERE ${isOpen} AND ${locationOf("$2")} = $3::text
+    RETURNING ${isWatched ? transactionName : "NULL"} AS name`
+  )
+}
 
 /** `home` is the table's location at the start. Another `search_path` or database can have a table of the same name. */
 export const makeRows = (sql: SqlClient, table: string, topic: string, home: string) => {
@@ -90,22 +106,37 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
       set_config('tcp_user_timeout', ${millis}, true)`
   }
 
-  const location = locationOf(sql, table)
   const refuseLocation = (other: string) =>
     refusal(
       `${table} means the table in ${other} here, but the outbox has the one in ${home}, which its relay reads; ` +
         `give each table its own outbox with the option table as "schema.name", and use transactions of its database`
     )
 
+  const findLocation = guardedStatement(
+    sql,
+    "valuesUnprepared",
+    1,
+    (isOpen) => `SELECT ${locationOf("$1")} AS location WHERE ${isOpen}`
+  )
+  const explainMissingRow = Effect.flatMap(findLocation([table]), ([found]) =>
+    found === undefined
+      ? notInTransaction
+      : found[0] === home
+      ? refusal(`${table} has taken no row; look for a trigger that drops it`)
+      : refuseLocation(String(found[0])))
+  const insertOne = { plain: insertStatement(sql, table, 1, false), watched: insertStatement(sql, table, 1, true) }
+
   /** Fails for another table, and if row security hides all rows. Both would look like an empty outbox. Gives whether it may hide some. */
   const mayHideRows = Effect.flatMap(
-    sql<{ visible: "all" | "some" | "none"; location: string }>`
-      SELECT ${location} AS location, CASE WHEN NOT row_security_active(${oid}) THEN 'all'
+    sql.unsafe<{ visible: "all" | "some" | "none"; location: string }>(
+      `SELECT ${locationOf("$1")} AS location, CASE WHEN NOT row_security_active($1::text::regclass::oid) THEN 'all'
         WHEN bool_or(polpermissive AND open) AND bool_and(polpermissive OR open) THEN 'all'
         WHEN bool_or(polpermissive) THEN 'some' ELSE 'none' END AS visible
       FROM pg_policy, unnest(polroles) AS role, coalesce(pg_get_expr(polqual, polrelid) = 'true', false) AS open
-      WHERE polrelid = ${oid} AND polcmd IN ('r', '*') AND polqual IS NOT NULL
-        AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END`.unprepared,
+      WHERE polrelid = $1::text::regclass::oid AND polcmd IN ('r', '*') AND polqual IS NOT NULL
+        AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END`,
+      [table]
+    ).unprepared,
     ([{ location, visible }]) =>
       location !== home ? refuseLocation(location) : visible === "none"
         ? refusal("row security hides all rows; give this role a policy for SELECT, and a relay's one for DELETE too")
@@ -126,22 +157,18 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
     lastCount: undefined as Count | undefined,
 
     /** Gives the transaction's name if it is watched. */
-    insert: Effect.fnUntraced(function*(rows: Arr.NonEmptyReadonlyArray<Row>, isWatched: boolean) {
-      const isOpen = (yield* foreignCondition) ?? sql`true`
-      const valuesOf = (it: Row) =>
-        sql`(${it.format}::smallint, ${it.options}::text, ${it.schema}::text, ${it.payload}::bytea)`
-      const [inserted] = yield* sql`
-        INSERT INTO ${from} (topic, format, options, schema, payload)
-        SELECT ${topic}::text, * FROM (VALUES ${sql.csv(rows.map(valuesOf))}) AS sent
-        WHERE ${isOpen} AND ${location} = ${home}::text
-        RETURNING ${sql.literal(isWatched ? transactionName : "NULL")} AS name`.values
-      if (inserted !== undefined) return isWatched ? String(inserted[0]) : undefined
-      const [found] = yield* sql`SELECT ${location} AS location WHERE ${isOpen}`.valuesUnprepared
-      if (found === undefined) return yield* notInTransaction
-      return yield* found[0] === home
-        ? refusal(`${table} has taken no row; look for a trigger that drops it`)
-        : refuseLocation(String(found[0]))
-    }),
+    insert: (rows: ReadonlyArray<Row>, isWatched: boolean) => {
+      const insert = rows.length > 1
+        ? insertStatement(sql, table, rows.length, isWatched)
+        : insertOne[isWatched ? "watched" : "plain"]
+      const values: Array<unknown> = [topic, table, home]
+      for (const { format, options, payload, schema } of rows) values.push(format, options, schema, payload)
+      return Effect.flatMap(
+        insert(values),
+        (inserted) =>
+          inserted.length === 0 ? explainMissingRow : Effect.succeed(isWatched ? String(inserted[0][0]) : undefined)
+      )
+    },
 
     /**
      * Begins a relay's round: takes the lock of table and topic for the current transaction, unless another relay holds it.

@@ -1,17 +1,18 @@
 /**
  * The inbox with promises. It opens a transaction for the handler, or joins that of the application.
  */
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
-import * as Option from "effect/Option"
 import type { Message } from "../../Message.ts"
 import { invalidConfig, notAllowed } from "../../PulsarError.ts"
 import { controlsTransaction } from "../../Sql/transactionControl.ts"
 import * as Core from "../../SqlInbox.ts"
-import { GuardsWholeTransaction } from "../../SqlInbox/commitGuard.ts"
+import { BorrowForSeveral } from "../../SqlInbox/commitGuard.ts"
 import type { Handler, HandlerContext } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
 import { fromAsync } from "../userCode.ts"
 import {
+  borrowFrom,
   joining,
   type OnPool,
   openOnPool,
@@ -35,7 +36,7 @@ export type InboxHandler<Input, Db> = (input: Input, context: HandlerContext & {
 /** @internal */
 export const openInbox = <A>(options: InboxOptions<A>) => {
   const { pool, ...rest } = { ...options }
-  return openOnPool("createInbox", pool, Core.make<A>(rest))
+  return openOnPool("createInbox", pool, Effect.provideService(Core.make<A>(rest), BorrowForSeveral, borrowFrom(pool)))
 }
 
 /**
@@ -98,8 +99,8 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
     return (messages, context) => {
       requireMessages(messages)
       const handle = this.#core.onceAll((fresh: typeof messages) =>
-        Effect.flatMap(Effect.serviceOption(this.#sql.transactionService), (transaction) => {
-          const { db } = Option.getOrThrow(transaction)[0] as OwnConnection
+        Effect.withFiber((fiber) => {
+          const { db } = Context.getUnsafe(fiber.context, this.#sql.transactionService)[0] as OwnConnection
           let hasSucceeded = false
           const called = fromAsync(
             (call) =>
@@ -113,11 +114,10 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
               }),
             context?.attempt
           )
-          return Effect.tap(called, Effect.sync(() => hasSucceeded = true))
+          return Effect.map(called, () => hasSucceeded = true)
         })
       )
-      const guarded = Effect.provideService(handle(messages), GuardsWholeTransaction, true)
-      return this.#life.interruptibly("inbox", withPlainErrors("inbox", guarded), context?.signal)
+      return this.#life.interruptibly("inbox", withPlainErrors("inbox", handle(messages)), context?.signal)
     }
   }
 

@@ -1,6 +1,7 @@
 /**
  * The outbox with promises, in the application's own transaction.
  */
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
 import * as Option from "effect/Option"
@@ -10,14 +11,14 @@ import { AsyncLocalStorage } from "node:async_hooks"
 import { PulsarClient } from "../../PulsarClient.ts"
 import { invalidConfig } from "../../PulsarError.ts"
 import * as Core from "../../SqlOutbox.ts"
-import { type Call, ForeignLevel, OuterCall } from "../../SqlOutbox/callOrder.ts"
+import { type Call, OuterCall } from "../../SqlOutbox/callOrder.ts"
 import { OutboxClosed } from "../../SqlOutbox/closing.ts"
 import { inSpan, sendSpanOf } from "../../Tracing.ts"
 import type { HandlerOptions } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
 import { type InMillis, inMillis } from "../millis.ts"
 import { type Plain, toEffectOptions } from "../options.ts"
-import { joining, type OnPool, openOnPool, type Pool, type SqlTransaction, withPlainErrors } from "./pool.ts"
+import { joining, type OnPool, openOnPool, plainly, type Pool, type SqlTransaction } from "./pool.ts"
 
 /** The options of `client.createOutbox`. */
 export interface OutboxOptions<A, Read = A> extends Plain<Core.Options<A, Read>> {
@@ -34,16 +35,17 @@ export interface RelayOptions extends Omit<Core.RelayOptions, "producer" | "wake
 /** @internal */
 export const openOutbox = <A, Read>(options: OutboxOptions<A, Read>) => {
   const { pool, ...rest } = { ...options }
-  return openOnPool("createOutbox", pool, Core.make<A>(toEffectOptions(rest)))
+  const closed = Latch.makeUnsafe()
+  const make = Effect.provideService(Core.make<A>(toEffectOptions(rest)), OutboxClosed, closed.await)
+  return Effect.map(openOnPool("createOutbox", pool, make), (opened) => ({ ...opened, closed }))
 }
 
-const traced = <A>(topic: string, count: number, store: Effect.Effect<A, unknown>) =>
-  Effect.flatMap(PulsarClient, ({ internals, serviceUrl }) =>
-    !internals.tracing ? store : inSpan(
-      `send ${topic}`,
-      sendSpanOf(topic, serviceUrl, count === 1 ? undefined : count),
-      (span) => Effect.provideService(store, Tracer.ParentSpan, span)
-    ))
+const traced = <A>(topic: string, serviceUrl: string, count: number, store: Effect.Effect<A, unknown>) =>
+  inSpan(
+    `send ${topic}`,
+    sendSpanOf(topic, serviceUrl, count === 1 ? undefined : count),
+    (span) => Effect.provideService(store, Tracer.ParentSpan, span)
+  )
 
 /** The outbox doesn't see the application's commit. So after a send its relay looks for rows after each of these pauses. */
 const lookAfterMillis = [5, 20, 80, 320, 1280, 5120]
@@ -59,16 +61,17 @@ export class Outbox<A> implements AsyncDisposable {
   readonly #sql: OnPool<unknown>["sql"]
   readonly #life: Lifetime
   readonly #woken = Latch.makeUnsafe()
-  readonly #closed = Latch.makeUnsafe()
+  readonly #client: PulsarClient
   #nextLook: { readonly step: number; readonly timer: NodeJS.Timeout } | undefined
 
   /** @internal */
-  constructor({ core, sql }: OnPool<Core.SqlOutbox<A>>, life: Lifetime) {
+  constructor({ closed, core, sql }: OnPool<Core.SqlOutbox<A>> & { readonly closed: Latch.Latch }, life: Lifetime) {
     this.topic = core.topic
     this.#core = core
     this.#sql = sql
     this.#life = life
-    void life.closed.then(() => this.#closed.openUnsafe())
+    this.#client = Context.get(life.context, PulsarClient)
+    void life.closed.then(() => closed.openUnsafe())
   }
 
   /**
@@ -88,16 +91,18 @@ export class Outbox<A> implements AsyncDisposable {
     if (!Array.isArray(values)) {
       throw invalidConfig("send", "sendAll takes a transaction and a list of values", this.topic)
     }
-    const store = joining("send", this.#sql, transaction, this.#core.sendAll([...values], options)).pipe(
-      Effect.provideService(ForeignLevel, transaction),
-      Effect.provideService(OutboxClosed, this.#closed.await),
-      Effect.provideService(OuterCall, calls.getStore())
-    )
+    const outer = calls.getStore()
+    let store = joining("send", this.#sql, transaction, this.#core.sendAll([...values], options))
+    if (outer !== undefined) store = Effect.provideService(store, OuterCall, outer)
+    if (this.#client.internals.tracing) store = traced(this.topic, this.#client.serviceUrl, values.length, store)
     const call = { isOver: false }
-    const ids = await calls.run(call, () => this.#life.call(traced(this.topic, values.length, store)))
-      .finally(() => call.isOver = true)
-    if (this.#nextLook?.step !== 0) this.#lookLater(0)
-    return ids
+    try {
+      const ids = await calls.run(call, () => this.#life.call(store))
+      if (this.#nextLook?.step !== 0) this.#lookLater(0)
+      return ids
+    } finally {
+      call.isOver = true
+    }
   }
 
   /** A plain timer, because the database commits in real time, and a look must not keep the process alive. */
@@ -137,10 +142,10 @@ export class Outbox<A> implements AsyncDisposable {
 
   /** Deletes the row with this `id`, and gives it if it was there. */
   readonly remove = (id: string): Promise<Core.RemovedRow | undefined> =>
-    this.#life.call(withPlainErrors("remove", Effect.map(this.#core.remove(id), Option.getOrUndefined)))
+    this.#life.call(plainly("remove", Effect.map(this.#core.remove(id), Option.getOrUndefined)))
 
   async #call<B>(operation: string, work: Effect.Effect<B, unknown>): Promise<InMillis<B>> {
-    return inMillis(await this.#life.interruptibly(operation, withPlainErrors(operation, work)))
+    return inMillis(await this.#life.interruptibly(operation, plainly(operation, work)))
   }
 
   /** Stops its relay and its monitor, and leaves the pool open. Rows that are not sent yet wait for the next relay. A send that waits for its codec rejects. */

@@ -1,22 +1,28 @@
 /**
  * Effect's SQL client over the application's own pool and transactions.
  */
+import * as Context from "effect/Context"
+import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import type * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
+import { identity } from "effect/Function"
 import * as Reactivity from "effect/reactivity/Reactivity"
+import * as References from "effect/References"
 import * as SqlClient from "effect/sql/SqlClient"
-import type { Connection } from "effect/sql/SqlConnection"
+import type { Borrower } from "effect/sql/SqlConnection"
 import { isSqlError, SqlError, UnknownError } from "effect/sql/SqlError"
 import * as Statement from "effect/sql/Statement"
 import * as Stream from "effect/Stream"
 import { untraced } from "../../internal/untraced.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { defaultLimit, endings, IsPoll, rolledBack } from "../../Sql/backgroundQuery.ts"
-import { joinTransaction } from "../../Sql/foreignTransaction.ts"
+import { type DirectConnection, type ForeignTransaction, transactionIdStatement } from "../../Sql/foreignTransaction.ts"
 import { isPgClient, queryInTurn, queryWithOwnParsers } from "../../Sql/pgClient.ts"
 import { refusal } from "../../Sql/table.ts"
-import { fromAsync } from "../userCode.ts"
+import { keepAsItIs } from "../callerStack.ts"
+import { inContextOf } from "../userCode.ts"
 
 /** Runs a statement with the placeholders `$1`, `$2` and so on, as a client of `pg` does. */
 export interface Queryable {
@@ -47,73 +53,130 @@ export type SqlTransaction = Queryable | { executeQuery(query: never): unknown }
   readonly _: { readonly session: object }
 }
 
-/** Calls the driver from the current fiber. */
-const untracedInPoll = <A>(work: () => A): A => Fiber.getCurrent()?.getRef(IsPoll) ? untraced(work) : work()
+type Outcome<A> = Effect.Effect<A, SqlError>
 
-const attempt = <A>(work: () => PromiseLike<A>) =>
-  Effect.mapError(
-    // A close must not wait for the BEGIN or COMMIT of a mute connection, which Effect would never interrupt.
-    Effect.interruptible(fromAsync(() => untracedInPoll(work))),
-    (cause) => new SqlError({ reason: new UnknownError({ cause, message: "the database has failed" }) })
-  )
-
-/** @internal */
-export interface OwnConnection extends Connection {
-  readonly db: Queryable
+/** Calls the driver at once, in the async context and the span of the current fiber. It never rejects. */
+const callDriver = async <A, B>(
+  call: () => PromiseLike<A>,
+  onSuccess: (result: A) => Outcome<B>,
+  onOutcome: (outcome: Outcome<B>) => void
+): Promise<void> => {
+  const fiber = Fiber.getCurrent()!
+  let outcome: Outcome<B>
+  try {
+    outcome = onSuccess(await inContextOf(fiber, fiber.getRef(IsPoll) ? () => untraced(call) : call))
+  } catch (cause) {
+    keepAsItIs(cause)
+    outcome = Effect.fail(new SqlError({ reason: new UnknownError({ cause, message: "the database has failed" }) }))
+  }
+  onOutcome(outcome)
 }
 
-const connectionOf = (db: Queryable): OwnConnection => {
-  const execute = (text: string, values: ReadonlyArray<unknown>) =>
-    // After a ROLLBACK the late writes of a failed handler would commit. `borrow` destroys the connection instead.
-    text === endings.rollback ?
-      Effect.succeed([]) :
-      Effect.flatMap(
-        attempt(() => isPgClient(db) ? queryWithOwnParsers(db, text, [...values]) : db.query(text, [...values])),
-        (result) =>
-          text === endings.commit && result.command === "ROLLBACK"
-            ? refusal(rolledBack)
-            // A text of several statements gives a list of results, which nobody reads.
-            : Effect.succeed(Array.isArray(result) ? [] : result.rows)
-      )
-  const executeValues = (text: string, values: ReadonlyArray<unknown>) =>
-    Effect.map(execute(text, values), (rows) => rows.map(Object.values))
-  return {
-    db,
-    execute,
-    executeRaw: execute,
-    executeUnprepared: execute,
-    executeValues,
-    executeValuesUnprepared: executeValues,
-    executeStream: (text, values) => Stream.fromIterableEffect(execute(text, values))
+/** A close must not wait for the BEGIN or COMMIT of a mute connection, which Effect would never interrupt. */
+const attempt = <A, B>(call: () => PromiseLike<A>, onSuccess: (result: A) => Outcome<B>): Outcome<B> =>
+  Effect.interruptible(Effect.callback<B, SqlError>((resume) => void callDriver(call, onSuccess, resume)))
+
+/** @internal */
+export class OwnConnection implements DirectConnection {
+  readonly db: Queryable
+  readonly foreign: ForeignTransaction | undefined
+
+  constructor(db: Queryable, foreign?: ForeignTransaction) {
+    this.db = db
+    this.foreign = foreign
+  }
+
+  #run<A>(text: string, values: ReadonlyArray<unknown>, read: (row: any) => A): Effect.Effect<Array<A>, SqlError> {
+    // After a ROLLBACK the late writes of a failed handler would commit. Its `Loan` destroys the connection instead.
+    if (text === endings.rollback) return Effect.succeed([])
+    const { db } = this
+    return attempt(
+      () => isPgClient(db) ? queryWithOwnParsers(db, text, [...values]) : db.query(text, [...values]),
+      (result) =>
+        text === endings.commit && result.command === "ROLLBACK"
+          ? refusal(rolledBack)
+          // A text of several statements gives a list of results, which nobody reads.
+          : Effect.succeed(Array.isArray(result) ? [] : result.rows.map(read))
+    )
+  }
+
+  execute(text: string, values: ReadonlyArray<unknown>) {
+    return this.#run(text, values, identity)
+  }
+
+  executeRaw(text: string, values: ReadonlyArray<unknown>) {
+    return this.execute(text, values)
+  }
+
+  executeUnprepared(text: string, values: ReadonlyArray<unknown>) {
+    return this.execute(text, values)
+  }
+
+  executeStream(text: string, values: ReadonlyArray<unknown>) {
+    return Stream.fromIterableEffect(this.execute(text, values))
+  }
+
+  executeValues(text: string, values: ReadonlyArray<unknown>) {
+    return this.#run<Array<unknown>>(text, values, Object.values)
+  }
+
+  executeValuesUnprepared(text: string, values: ReadonlyArray<unknown>) {
+    return this.executeValues(text, values)
   }
 }
 
 /** Without a listener, the loss of a borrowed connection would end the process. Its next statement reports the loss. */
 const ignore = () => {}
 
-/** After a failure the connection is destroyed. That rolls back, and a handler that runs on can write nothing more through it. */
-const borrow = Effect.fnUntraced(function*(pool: Pool) {
-  let isUsed = false
-  const connect = async () => {
-    const db = await pool.connect()
-    db.on("error", ignore)
-    return db
+/** A connection that is borrowed from the pool. */
+class Loan {
+  #db: PooledConnection | undefined
+  #isUsed = false
+  #hasEnded = false
+
+  take(pool: Pool): Outcome<OwnConnection> {
+    const arrival = attempt(() => pool.connect(), (db) => {
+      db.on("error", ignore)
+      this.#db = db
+      if (this.#hasEnded) this.#giveBack(false)
+      return Effect.succeed(db)
+    })
+    return Effect.map(arrival, (db) => {
+      this.#isUsed = true
+      return new OwnConnection(db)
+    })
   }
-  const coming = yield* Effect.acquireRelease(
-    Effect.sync(() => untracedInPoll(connect)),
-    (coming, exit) =>
-      Effect.sync(() =>
-        void coming.then((db) => {
-          if (isUsed && exit._tag === "Failure") return db.release(true)
-          db.off("error", ignore)
-          db.release()
-        }).catch(ignore)
-      )
+
+  /** After a failure the connection is destroyed. That rolls back, and a handler that runs on can write nothing more through it. */
+  end(exit: Exit.Exit<unknown, unknown>): Effect.Effect<void> {
+    this.#hasEnded = true
+    this.#giveBack(this.#isUsed && exit._tag === "Failure")
+    return Effect.void
+  }
+
+  #giveBack(isSpoiled: boolean): void {
+    try {
+      if (isSpoiled) return this.#db?.release(true)
+      this.#db?.off("error", ignore)
+      this.#db?.release()
+    } catch {
+      // The work's result stands, even if the pool has taken the connection back by itself.
+    }
+  }
+}
+
+const reserve = (pool: Pool) =>
+  Effect.flatMap(
+    Effect.acquireRelease(Effect.sync(() => new Loan()), (loan, exit) => loan.end(exit)),
+    (loan) => loan.take(pool)
   )
-  const db = yield* attempt(() => coming)
-  isUsed = true
-  return connectionOf(db)
-})
+
+/** @internal Like `reserve`, without the cost of a scope. */
+export const borrowFrom = (pool: Pool): Borrower => (use) =>
+  Effect.suspend(() => {
+    const loan = new Loan()
+    return Effect.onExit(Effect.flatMap(loan.take(pool), use), (exit) => loan.end(exit))
+  })
 
 const compiler = Statement.makeCompiler({
   dialect: "pg",
@@ -125,7 +188,7 @@ const compiler = Statement.makeCompiler({
 
 /** @internal Gives the application the driver's own error, whose `code` it knows. */
 export const withPlainErrors = <A, R>(operation: string, work: Effect.Effect<A, unknown, R>) =>
-  Effect.mapError(Effect.withTracerEnabled(work, false), (error) => {
+  Effect.mapError(work, (error) => {
     if (!isSqlError(error)) return error
     const { message, reason } = error
     const afterMillis = Duration.toMillis(defaultLimit)
@@ -133,6 +196,10 @@ export const withPlainErrors = <A, R>(operation: string, work: Effect.Effect<A, 
       ? PulsarError.make(operation, new PulsarError.TimeoutError({ message, afterMillis }))
       : PulsarError.notAllowed(operation, message))
   })
+
+/** @internal For work that uses the SQL client, whose spans nobody exports. */
+export const plainly = <A, R>(operation: string, work: Effect.Effect<A, unknown, R>) =>
+  withPlainErrors(operation, Effect.withTracerEnabled(work, false))
 
 /** @internal An outbox or an inbox of the Effect API, with its SQL client. */
 export interface OnPool<Core> {
@@ -148,15 +215,15 @@ export const openOnPool = Effect.fnUntraced(
       return yield* PulsarError.invalidConfig(operation, "pool must be a Pool of the package pg")
     }
     const sql = yield* SqlClient.make({
-      acquirer: borrow(pool),
+      acquirer: reserve(pool),
       // Without this, each statement of a transaction would open a scope of its own.
-      borrower: (use) => Effect.scoped(Effect.flatMap(borrow(pool), use)),
+      borrower: borrowFrom(pool),
       ...endings,
       compiler,
       driver: "pg",
       spanAttributes: []
     }).pipe(Effect.provide(Reactivity.layer))
-    return { sql, core: yield* withPlainErrors(operation, Effect.provideService(make, SqlClient.SqlClient, sql)) }
+    return { sql, core: yield* plainly(operation, Effect.provideService(make, SqlClient.SqlClient, sql)) }
   }
 )
 
@@ -189,7 +256,18 @@ const queryableOf = (operation: string, transaction: any): Queryable | undefined
   }
 }
 
-/** @internal Runs work in the application's transaction. */
+/** Asks at once, and not in a fiber's turn, because later the connection could be in its next transaction. */
+const askForId = (db: Queryable): ForeignTransaction["id"] => {
+  const id = Deferred.makeUnsafe<string, SqlError>()
+  void callDriver(
+    () => db.query(transactionIdStatement, []),
+    ({ rows }) => Effect.succeed(String(Object.values(rows[0])[0])),
+    (outcome) => Deferred.doneUnsafe(id, outcome)
+  )
+  return Deferred.await(id)
+}
+
+/** @internal Runs work in the application's transaction. The work begins at once, so that it reads its arguments before they change. */
 export const joining = <A>(
   operation: string,
   sql: SqlClient.SqlClient,
@@ -200,5 +278,14 @@ export const joining = <A>(
   const wanted = "a client of pg, a transaction of Kysely or of Drizzle on pg, or an object with query(text, values)"
   return db === undefined
     ? PulsarError.invalidConfig(operation, `the first argument must be ${wanted}`)
-    : withPlainErrors(operation, joinTransaction(sql, connectionOf(db))(work))
+    : withPlainErrors(
+      operation,
+      Effect.updateContext(work, (context: Context.Context<never>) => {
+        const connection = new OwnConnection(db, { level: transaction, id: askForId(db) })
+        return Context.add(Context.add(context, References.TracerEnabled, false), sql.transactionService, [
+          connection,
+          0
+        ])
+      })
+    )
 }

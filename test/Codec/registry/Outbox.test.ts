@@ -33,7 +33,7 @@ const test = (
 
 const rowsOf = Effect.fnUntraced(function*(codec: Codec.Codec<any>, ...values: ReadonlyArray<unknown>) {
   const messages = yield* (yield* Producer.makeEncoder({ topic: { name, codec } })).encodeAll(values)
-  return Result.getOrThrow(messagesOf(messages.map(rowOf)))
+  return Result.getOrThrow(messagesOf(messages.map((it) => rowOf(it))))
 })
 
 /** The message that a relay with `relays` makes of a row that `codec` has encoded. */
