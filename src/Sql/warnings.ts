@@ -14,12 +14,17 @@ export type WaitsFor = (awaited: string | undefined) => void
 
 /** A plain timer that serves one call after the other, because starting and clearing one for each call is slow. */
 class Alarm {
-  onTime: (() => void) | undefined
+  #onTime: (() => void) | undefined
   hasRung = false
   readonly timer = setTimeout(() => {
     this.hasRung = true
-    this.onTime?.()
+    this.#onTime?.()
   }, 1000 * patienceSeconds).unref()
+
+  /** A method, because V8 puts a function that is assigned to a property into the old generation, where it keeps its call's objects alive. */
+  set(onTime: (() => void) | undefined): void {
+    this.#onTime = onTime
+  }
 }
 
 /** Whether the server lacks a statement that the driver has prepared, as behind a pooler in transaction mode. */
@@ -50,18 +55,18 @@ export const makeWarnings = (subject: string) => {
       spare = undefined
       const asCaller = captureAsyncContext()
       let awaited: string | undefined
-      alarm.onTime = () => {
+      alarm.set(() => {
         if (awaited === undefined) return
         const line = `${subject} has waited ${patienceSeconds} seconds, and keeps waiting, for ${awaited}`
         asCaller(() => Effect.runForkWith(context)(logWarning("database_slow", undefined, line)))
-      }
+      })
       const waitsFor: WaitsFor = (next) => {
         awaited = next
         if (next !== undefined) alarm.timer.refresh()
       }
       waitsFor(first)
       return Effect.onExit(Effect.suspend(() => work(waitsFor)), (exit) => {
-        alarm.onTime = undefined
+        alarm.set(undefined)
         if (spare === undefined && !alarm.hasRung) spare = alarm
         else clearTimeout(alarm.timer)
         return exit._tag === "Success" ? Effect.void : advise(exit.cause)

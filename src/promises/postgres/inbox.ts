@@ -10,7 +10,7 @@ import * as Core from "../../SqlInbox.ts"
 import { BorrowForSeveral } from "../../SqlInbox/commitGuard.ts"
 import type { Handler, HandlerContext } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
-import { fromAsync } from "../userCode.ts"
+import { type Call, fromAsync } from "../userCode.ts"
 import {
   borrowFrom,
   joining,
@@ -53,6 +53,30 @@ const lend = (db: Queryable, hasSucceeded: () => boolean): unknown => {
   }
   const own = { query, release: () => {} }
   return new Proxy(db, { get: (_, name) => Reflect.get(Object.hasOwn(own, name) ? own : db, name) })
+}
+
+/** The second argument of a handler. Its properties are its own, so that a handler can spread them. */
+class InboxContext<Db> implements HandlerContext {
+  /** The call makes its signal only for a handler that reads it. V8 is slow if each object has a getter of its own. */
+  static readonly #signal = {
+    enumerable: true,
+    configurable: true,
+    get(this: InboxContext<unknown>) {
+      return this.#call.signal
+    }
+  }
+
+  readonly #call: Call
+  readonly attempt: number
+  readonly db: Db
+  declare readonly signal: AbortSignal
+
+  constructor(call: Call, db: Db) {
+    this.#call = call
+    this.attempt = call.attempt
+    this.db = db
+    Object.defineProperty(this, "signal", InboxContext.#signal)
+  }
 }
 
 /** Refuses before the first message, because every message would fail, and might become a dead letter. */
@@ -103,15 +127,7 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
           const { db } = Context.getUnsafe(fiber.context, this.#sql.transactionService)[0] as OwnConnection
           let hasSucceeded = false
           const called = fromAsync(
-            (call) =>
-              handler(fresh, {
-                attempt: call.attempt,
-                // The call makes its signal only for a handler that reads it.
-                get signal() {
-                  return call.signal
-                },
-                db: lend(db, () => hasSucceeded) as Db
-              }),
+            (call) => handler(fresh, new InboxContext(call, lend(db, () => hasSucceeded) as Db)),
             context?.attempt
           )
           return Effect.map(called, () => hasSucceeded = true)
