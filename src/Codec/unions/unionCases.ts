@@ -31,6 +31,7 @@ import { isInPlainObject, unlessEncoding } from "../effectSchema/schemaEncoder.t
 import { flatten, mapChildren, mapEncoding, oncePerNode } from "../effectSchema/schemaNodes.ts"
 import { effectParserOf } from "../effectSchema/schemaParser.ts"
 import { hasFields, type PlainObject } from "../plainData.ts"
+import { judgedBy, spreadChecks } from "./checkedUnions.ts"
 import { KeptKeys } from "./keptKeys.ts"
 import { keepingKinds, mayChangeKind } from "./keptKinds.ts"
 import type { Steps } from "./memberAttempt.ts"
@@ -221,7 +222,11 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
           return yield* refuse("a part of the value fits two members of a nested union; give each of them a _tag")
         }
         for (const rival of whole.includes(i) ? whole.filter((j) => j > i && differ(i, j)) : []) {
-          if (Result.isFailure(yield* Effect.result(parsers[rival](input, options)))) continue
+          // If a plain object stands for the chosen class, it may stand for a rival's classes too.
+          const fits = !isDecoding && i !== fitting && cases[i].isClass
+            ? (yield* kept.parse(types[rival], input)) !== undefined
+            : Result.isSuccess(yield* Effect.result(parsers[rival](input, options)))
+          if (!fits) continue
           if (yield* kept.keepsMore(types[i], types[rival], input)) continue
           if (mayRefuse && isCertain(i, rival)) return yield* refuse(bothFit(i, rival))
           if (!isTrial(options)) doubts.warn(bothFit(i, rival))
@@ -262,38 +267,56 @@ const needsChoice = (node: SchemaAST.AST): node is SchemaAST.Union =>
 /** Whether the members that a union tries in turn may themselves have unions that do so. */
 const needsMemo = (node: SchemaAST.AST): boolean => node._tag === "Union" && node.types.some(mayHaveAmbiguity)
 
-const parseByEffect = withMemo(([union]) => {
+const parseByEffect: SchemaAST.Declaration["run"] = ([union]) => {
   const parse = effectParserOf(union)
   return (input, _, options) => parse(input, options)
-})
+}
 
 export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", doubts: Doubts): SchemaAST.AST => {
+  // Only a suspended schema is changed after this function has returned. The unions outside any are finite, and so are no crowd.
+  let hasReturned = false
+  const originOf = (node: SchemaAST.AST) => hasReturned ? node : root
   const change = oncePerNode((node): SchemaAST.AST => {
     const mayMisread = node._tag === "Union" && node.options?.mode !== "oneOf" &&
       mayChangeKind(node, needsChoice(node))
     return mayMisread ? keepingKinds(withChoice(node)) : withChoice(node)
   })
+  const memoized = (node: SchemaAST.AST, run: SchemaAST.Declaration["run"]) =>
+    needsMemo(node) ? withMemo(run, originOf(node)) : run
+  const choiceAmong = (node: SchemaAST.Union, types: ReadonlyArray<SchemaAST.AST>): SchemaAST.AST => {
+    const flat = copy(node, { types })
+    const [decode, encode] = [true, false].map((isDecoding) =>
+      memoized(node, makeChoice(flat, format, doubts, isDecoding))
+    )
+    return new SchemaAST.Declaration(
+      types.map(change),
+      unlessEncoding(withTextChoice(node, types, decode), encode),
+      { ...node.annotations, ...asUnion },
+      node.checks,
+      mapEncoding(node, change),
+      node.context,
+      node.encodingChecks,
+      encode
+    )
+  }
   const withChoice = (node: SchemaAST.AST): SchemaAST.AST => {
     const encoding = mapEncoding(node, change)
     if (node._tag === "Declaration") return copy(node, { typeParameters: node.typeParameters.map(change), encoding })
     if (needsChoice(node)) {
-      const flat = copy(node, { types: node.types.flatMap((type) => flatten(type)) })
-      const [decode, encode] = [true, false].map((isDecoding) => makeChoice(flat, format, doubts, isDecoding))
-        .map((run) => needsMemo(node) ? withMemo(run) : run)
-      return new SchemaAST.Declaration(
-        flat.types.map(change),
-        unlessEncoding(withTextChoice(node, flat.types, decode), encode),
-        { ...node.annotations, ...asUnion },
-        node.checks,
-        encoding,
-        node.context,
-        node.encodingChecks,
-        encode
-      )
+      const flat = node.types.flatMap((type) => flatten(type))
+      const choice = choiceAmong(node, flat)
+      const spread = format === "JSON" && membersOf(node).some((it) => it.isClass)
+        ? flat.flatMap((type) => spreadChecks(type))
+        : flat
+      return spread.length === flat.length
+        ? choice
+        : judgedBy(choiceAmong(node, spread), choice, (run) => memoized(node, run))
     }
     const changed = mapChildren(node, change)
     const encoded = encoding === undefined ? changed : copy(changed, { encoding })
-    return isAmbiguous(node) && needsMemo(node) ? unionBy(parseByEffect, [encoded]) : encoded
+    return isAmbiguous(node) && needsMemo(node) ? unionBy(memoized(node, parseByEffect), [encoded]) : encoded
   }
-  return change(root)
+  const changed = change(root)
+  hasReturned = true
+  return changed
 }

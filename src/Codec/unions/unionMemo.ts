@@ -26,7 +26,10 @@ const maxLevels = 10_000
 const manyUnions = 2048
 const manyParsesPerObject = 32
 
-/** An earlier sign of such a function is a single object that so many unions have parsed. */
+/**
+ * An earlier sign of such a function is a single object that so many unions have parsed. They count by their origin, because each
+ * union has several versions for plain objects that stand for classes.
+ */
 const crowd = 64
 
 const tooManyMembers = "too many members of nested unions had to be tried; " +
@@ -43,19 +46,19 @@ class Memo {
   readonly findings = [0, 1].map(() => new Map<object, Map<object, unknown>>())
   /** The outputs of unions, each with its input if it has all keys of that. */
   readonly wholeOutputs = new Map<object, unknown>()
-  private readonly parsesByObject = new Map<object, number>()
+  private readonly originsByObject = new Map<object, Set<object>>()
   private parses = 0
 
   outcomesOf(union: object): Map<object, Outcome> {
     return this.outcomes.get(union) ?? this.outcomes.set(union, new Map()).get(union)!
   }
 
-  enter(input: object): void {
+  enter(input: object, origin: object): void {
     if (++this.depth > maxLevels) this.refuse("the nesting is too deep, or has no end")
-    const parses = (this.parsesByObject.get(input) ?? 0) + 1
-    this.parsesByObject.set(input, parses)
-    this.isCrowded ||= parses > crowd
-    if (++this.parses > manyParsesPerObject * this.parsesByObject.size && this.outcomes.size > manyUnions) {
+    const origins = this.originsByObject.get(input) ?? new Set()
+    this.originsByObject.set(input, origins.add(origin))
+    this.isCrowded ||= origins.size > crowd
+    if (++this.parses > manyParsesPerObject * this.originsByObject.size && this.outcomes.size > manyUnions) {
       this.refuse(tooManyMembers)
     }
   }
@@ -96,8 +99,8 @@ export const answersTo = <A>(options: Options, question: object): Map<object, A>
   return (findings?.get(question) ?? findings?.set(question, new Map()).get(question)) as Map<object, A> | undefined
 }
 
-/** Adds the memo to the parser of a declaration that stands for a union. */
-export const withMemo = (run: Run): Run => (types) => {
+/** Adds the memo to the parser of a declaration that stands for a union. Unions with the same `origin` count as one towards a crowd. */
+export const withMemo = (run: Run, origin: object): Run => (types) => {
   const parse = run(types)
   // The same object has another outcome where unknown keys are errors, and in a trial.
   const modes = [[{}, {}], [{}, {}]]
@@ -108,7 +111,7 @@ export const withMemo = (run: Run): Run => (types) => {
     const outcomes = memo.outcomesOf(modes[Number(options.onExcessProperty === "error")][Number(isTrial(options))])
     const known = memo.refusal ?? outcomes.get(input)
     if (known !== undefined) return known
-    memo.enter(input)
+    memo.enter(input, origin)
     const parsed = memo.depth % levelsPerStack === 0
       ? Effect.suspend(() => parse(input, ast, options))
       : parse(input, ast, options)

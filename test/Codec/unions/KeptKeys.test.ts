@@ -80,11 +80,14 @@ describe("random unions that overlap", () => {
       let compared = 0
       // With 1078, a nested union gets a copy of the value that has lost a Date. With 126, the right member has two equal classes.
       // With 330, plain objects stand for the classes of two unions, one inside the other.
+      // With 183 and 856, such an object is parsed many times, although the schema is finite.
       for (
         const seed of [
           1078,
           126,
           330,
+          183,
+          856,
           ...Array.from({ length: format === "avro" ? seeds : seeds / 2 }, (_, i) => i + 1)
         ]
       ) {
@@ -217,6 +220,27 @@ describe("a nested union", () => {
     assert.isString(whyNotDecoded(jsonOf(Union([checked, Struct({ c: Int })])), hexOf(`{"a":1,"b":1}`)))
   })
 
+  describe("with a check", () => {
+    class Cat extends Schema.Class<Cat>("Cat")({ name: String }) {}
+    const Pet = Struct({ name: String, age: optionalKey(Int) })
+    const checked = (member: AnySchema) =>
+      Union([member, Schema.Date]).check(Schema.makeFilter((it: any) => it.name !== "Rex"))
+
+    it("refuses a plain object that would arrive as its class, unless the check rules the class out", () => {
+      const codec = jsonOf(Union([checked(Cat), Pet]))
+      assert.throws(() => roundTrip(codec, { name: "Tom" }), /fits both Cat and/)
+      for (const value of [new Cat({ name: "Tom" }), { name: "Rex" }, { name: "Tom", age: 1 }, new Date(5)]) {
+        assert.deepStrictEqual(roundTrip(codec, value).back, value)
+      }
+    })
+
+    it("writes a None beside a class of optional fields", () => {
+      class Days extends Schema.Class<Days>("Days")({ days: optionalKey(Int) }) {}
+      const codec = jsonOf(Union([checked(Schema.Option(Int)), Days]))
+      assert.deepStrictEqual(roundTrip(codec, Option.none()).back, Option.none())
+    })
+  })
+
   it("with Void leaves a value to the member that keeps it", () => {
     const schema = Union([Union([Schema.Void, Struct({ a: Int })]), Struct({ b: Int }), String])
     for (const value of ["x", { b: 1 }, undefined]) assert.deepStrictEqual(roundTrip(jsonOf(schema), value).back, value)
@@ -279,6 +303,11 @@ describe("JSON members that differ further in", () => {
   it("write a plain object by a class that keeps more than a struct", () => {
     assert.deepStrictEqual(written(Union([Named, Dog]), rex), rex)
     assert.deepStrictEqual(written(Union([Schema.Array(Named), Schema.Array(Dog)]), [{ ...rex, age: 1 }]), [rex])
+  })
+
+  it("refuse a plain object that fits two classes, also if a struct of optional fields takes it first", () => {
+    class Pet extends Schema.Class<Pet>("Pet")({ name: String, age: optionalKey(Int) }) {}
+    assert.throws(() => written(Union([Cat, Pet, Struct({ b: optionalKey(Int) })]), tom), /fits both Cat and Pet/)
   })
 
   it("write no date as a struct of optional fields", () => {
