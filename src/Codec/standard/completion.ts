@@ -12,10 +12,11 @@ import { memoize } from "../effectSchema/members.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
 import { mayHideDefaults, storeDefault, storeFallback, storeHidden, storeResult } from "./defaults.ts"
 import { Draft, type Place, refuse, type Step } from "./draft.ts"
+import { halvesOf } from "./halves.ts"
 import { copyJson, hasJson, isPlain, type Written } from "./json.ts"
 import { candidatesOf, checkRivals, firstFit } from "./memberChoice.ts"
 import { addKeysOf, invalid, isOnlyRespelled, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
-import { completeAtOnce, outputAsInput, type Reading, readInHalves } from "./preprocessing.ts"
+import { completeAtOnce, type Completed, outputAsInput } from "./preprocessing.ts"
 import { holdsResemblance, looseDefaultsOf } from "./probes.ts"
 import {
   anything,
@@ -135,12 +136,12 @@ const settleTransform = Effect.fnUntracedEager(
     if (open.length > 0) yield* settleKeys(shape, place, current, open, outer, draft)
     if (current === invalid) return
     const stored = storeHidden(shape, place, current, draft)
-    const { halves } = shape
+    const halves = halvesOf(shape)
     // A transform around this one has yet to settle keys of the given JSON, so that can't be replaced.
     if (halves === undefined || outer !== undefined) return yield* stored
     yield* Effect.catchEager(stored, (refusal) =>
       Effect.flatMapEager(
-        outputAsInput(halves, current),
+        outputAsInput(halves, place.json),
         (json) => json === undefined ? Effect.fail(refusal) : Effect.sync(() => draft.set(place, json))
       ))
   }
@@ -310,20 +311,20 @@ class Walk {
   private transform(shape: TransformShape, place: Place, output: unknown): void {
     const { draft } = this
     const { json } = place
-    const { halves } = shape
+    const halves = halvesOf(shape)
     if (json === undefined || this.open !== undefined) return this.withTrials(shape, place, output)
     if (isOnlyRespelled(output, json) && !holdsResemblance(shape, json) && looseDefaultsOf(shape).length === 0) return
     // At the root, the first validation has served for this attempt.
     if (halves === undefined || shape === shapeOf(draft.schema) || !isObjectOrArray(json)) {
       return this.withTrials(shape, place, output)
     }
-    this.after(
-      () => Effect.flatMapEager(readInHalves(halves, json, output), (it) => completeAtOnce(halves, json, it)),
-      (walk, stored) => {
-        if (stored === undefined) walk.withTrials(shape, place, output)
-        else if (stored !== json) draft.setOnTrial(place, stored)
-      }
-    )
+    this.after(() => completeAtOnce(halves, json, output), (walk, it) => {
+      if (it?.stored === undefined) return walk.withTrials(shape, place, output)
+      if (it.stored === json) return
+      // The defaults of a new run have not met the checks around this part.
+      if (it.value === output) draft.setOnTrial(place, it.stored)
+      else draft.set(place, it.stored)
+    })
   }
 
   private withTrials(shape: TransformShape, place: Place, output: unknown): void {
@@ -373,16 +374,16 @@ const makeWalk = (schema: object, validate: Validate<unknown>, doubts: Doubts) =
 
 /** The two steps of a send. `complete` gets the JSON that `validate` has accepted, and gives the text to store. */
 export interface Completion {
-  readonly validate: (written: Written) => Effect.Effect<Verdict<unknown> | Reading>
+  readonly validate: (written: Written) => Effect.Effect<Verdict<unknown> | Completed>
   readonly complete: (
     written: Written,
-    verdict: { readonly value: unknown } | Reading
+    verdict: { readonly value: unknown } | Completed
   ) => Effect.Effect<string, EncodeError>
 }
 
 export const makeCompletion = (schema: object, validate: Validate<unknown>, doubts: Doubts): Completion => {
   const shape = shapeOf(schema)
-  const halves = shape.kind === "transform" ? shape.halves : undefined
+  const halves = shape.kind === "transform" ? halvesOf(shape) : undefined
   const walk = makeWalk(schema, validate, doubts)
   const validateWhole = ({ json, text }: Written) => validate(copyJson(json), text.length)
   return {
@@ -391,16 +392,13 @@ export const makeCompletion = (schema: object, validate: Validate<unknown>, doub
       validateWhole :
       (written) =>
         Effect.flatMapEager(
-          readInHalves(halves, written.json),
+          completeAtOnce(halves, written.json),
           (it) => it ? Effect.succeed(it) : validateWhole(written)
         ),
     complete: (written, verdict) => {
-      if (halves === undefined || !("prepared" in verdict)) return walk(written, verdict.value)
-      if (hasJson(verdict.value, written.json)) return Effect.succeed(written.text)
-      return Effect.flatMapEager(completeAtOnce(halves, written.json, verdict), (json) => {
-        if (json === undefined) return walk(written, verdict.value)
-        return Effect.succeed(json === written.json ? written.text : JSON.stringify(json))
-      })
+      const stored = "stored" in verdict ? verdict.stored : undefined
+      if (stored === undefined) return walk(written, verdict.value)
+      return Effect.succeed(stored === written.json ? written.text : JSON.stringify(stored))
     }
   }
 }

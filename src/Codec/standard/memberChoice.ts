@@ -9,7 +9,7 @@ import { isPlain } from "./json.ts"
 import type { Shape } from "./shape.ts"
 import { read, type Verdict } from "./validation.ts"
 
-const refusesAbsence = ({ kind, schema }: Shape): boolean => {
+export const refusesAbsence = ({ kind, schema }: Shape): boolean => {
   if (schema === undefined || (kind !== "scalar" && kind !== "object" && kind !== "list")) return false
   const verdict = read(schema, undefined)
   return Exit.isExit(verdict) && Exit.isSuccess(verdict) && (verdict.value as Verdict<unknown>).problem !== undefined

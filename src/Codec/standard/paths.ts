@@ -1,4 +1,5 @@
 /** Shows a path in an error. The key of a record is data, and so is an unknown key, so only declared names are shown. */
+import { BoundedMap } from "../../internal/boundedMap.ts"
 import { outlineOf } from "./outline.ts"
 
 export type Keys = ReadonlyArray<string | number>
@@ -10,7 +11,18 @@ const partOf = (value: unknown, key: unknown): unknown =>
 
 export const valueAt = (root: unknown, keys: ReadonlyArray<unknown>): unknown => keys.reduce(partOf, root)
 
-export const lettersOf = (key: string): string => key.replace(/[-_]/g, "").toLowerCase()
+/** Each send asks for the same few keys. Those of a record have no bound, in number or in length. */
+const knownLetters = new BoundedMap<string, string>(2000)
+const maxKnownLength = 64
+
+export const lettersOf = (key: string): string => {
+  let letters = knownLetters.get(key)
+  if (letters === undefined) {
+    letters = key.replace(/[-_]/g, "").toLowerCase()
+    if (key.length <= maxKnownLength) knownLetters.set(key, letters)
+  }
+  return letters
+}
 
 /** A quick test, which spares most keys the search for their letters. */
 const mayBeginWith = (key: string, letters: string): boolean =>

@@ -54,15 +54,14 @@ export interface TransformShape {
   readonly later: ReadonlyArray<Shape>
   /** Whether it is known that no code changes the output of the last schema in `later`. */
   readonly endsWithSchema?: boolean
-  readonly halves?: Halves
+  /** Running these one after the other is the same as running `schema`. Undefined if the library doesn't allow that. */
+  readonly stages?: ReadonlyArray<Stage> | undefined
 }
 
-/** A preprocessor and the schema after it, if running one after the other is the same as running the whole. */
-export interface Halves {
-  readonly prepare: AnySchema
+export interface Stage {
   readonly schema: AnySchema
-  /** The shape of `schema`. */
-  readonly shape: Shape
+  /** Undefined for a function. */
+  readonly shape?: Shape
 }
 
 export interface UnionShape {
@@ -97,6 +96,9 @@ export const ownSchema = (validate: AnySchema["~standard"]["validate"]): AnySche
 /** Stands for a part that the schema lets in without declaring it. */
 export const anything: Shape = { kind: "any", schema: ownSchema((value) => ({ value })) }
 export const nothing: Shape = { kind: "never", schema: ownSchema(() => ({ issues: [] })) }
+
+/** Whether an object passes on no keys but those of its fields. */
+export const isClosed = ({ rest }: ObjectShape): boolean => rest === undefined || rest === nothing
 
 /** The shape that first looks into a value. */
 export const coreOf = (shape: Shape): Shape => {

@@ -14,6 +14,7 @@ import {
   nothing,
   ownSchema,
   type Shape,
+  type Stage,
   type TransformShape
 } from "./shape.ts"
 
@@ -79,6 +80,32 @@ const intersectionOf = (schema: Node, members: ReadonlyArray<Node>): Shape => ({
   schema,
   inner: { kind: "both", members: members.map(partOf) },
   later: []
+})
+
+const stagesOf = (node: Node): ReadonlyArray<Stage> => {
+  const shape = partOf(node)
+  return (shape.kind === "transform" ? shape.stages : undefined) ?? [{ schema: node, shape }]
+}
+
+const stagesOfPipe = (def: Readonly<Record<string, any>>): ReadonlyArray<Stage> | undefined => {
+  // The function of a `z.codec` belongs to neither side.
+  if (def.transform !== undefined) return undefined
+  const stages = [def.in, def.out].flatMap(stagesOf)
+  if (!(def.checks?.length > 0)) return stages
+  // The checks of a pipe get the output of its last stage.
+  const last = stages.at(-1)!
+  const schema: AnySchema | undefined = (last.schema as Node).check?.(...def.checks)
+  return schema && [...stages.slice(0, -1), { ...last, schema }]
+}
+
+/** zod 3 has no schema for a function alone. */
+const stageOfEffect = (effect: Node): Stage => ({
+  schema: ownSchema((input) => {
+    let isRefused = false
+    const resultOf = (value: unknown) => isRefused ? { issues: [] } : { value }
+    const result: unknown = effect.transform(input, { addIssue: () => void (isRefused = true), path: [] })
+    return Predicate.isPromiseLike(result) ? Promise.resolve(result).then(resultOf) : resultOf(result)
+  })
 })
 
 const scalars = new Set(
@@ -147,25 +174,23 @@ const ofZod = (schema: Node, type: string, def: Readonly<Record<string, any>>): 
       }
     case "catch":
       return fallbackOf(schema, partOf(def.innerType), def.catchValue)
+    case "transform":
+      return { ...opaque(schema), stages: [{ schema }] }
     case "pipe":
     case "pipeline": {
-      const [inner, out] = [partOf(def.in), partOf(def.out)]
+      const [inner, out, stages] = [partOf(def.in), partOf(def.out), stagesOfPipe(def)]
       // This is `z.preprocess`, whose function alone tells nothing about the keys.
-      if (def.in._zod?.def.type === "transform") {
-        // The checks of a pipe get the output of its second half. The function of a `z.codec` belongs to neither half.
-        const checked = def.checks?.length > 0 ? def.out.check?.(...def.checks) : def.out
-        if (checked === undefined || def.transform !== undefined) return opaque(schema, [out])
-        return { ...opaque(schema, [out]), halves: { prepare: def.in, schema: checked, shape: out } }
-      }
+      if (def.in._zod?.def.type === "transform") return { ...opaque(schema, [out]), stages }
       const later = def.out._zod?.def.type === "transform" ? [] : [out]
-      return { kind: "transform", schema, inner, later, endsWithSchema: later.length > 0 }
+      return { kind: "transform", schema, inner, later, endsWithSchema: later.length > 0, stages }
     }
     case "effects": {
       const inner = partOf(def.schema)
-      if (def.effect.type === "preprocess") return opaque(schema, [inner])
-      return def.effect.type === "refinement"
-        ? { kind: "wrapper", schema, inner }
-        : { kind: "transform", schema, inner, later: [] }
+      if (def.effect.type === "refinement") return { kind: "wrapper", schema, inner }
+      const [own, others] = [stageOfEffect(def.effect), stagesOf(def.schema)]
+      return def.effect.type === "preprocess"
+        ? { ...opaque(schema, [inner]), stages: [own, ...others] }
+        : { kind: "transform", schema, inner, later: [], stages: [...others, own] }
     }
     default:
       return opaque(schema)

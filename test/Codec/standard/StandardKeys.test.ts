@@ -12,6 +12,7 @@ import { z } from "zod"
 import * as mini from "zod/mini"
 import { z as z3 } from "zod/v3"
 import * as Codec from "../../../src/Codec.ts"
+import { memoize } from "../../../src/Codec/effectSchema/members.ts"
 import { pick, type Random, seeded } from "../randomDefinitions.ts"
 
 type AnySchema = StandardSchemaV1<any, any>
@@ -52,10 +53,13 @@ const camelCase = (it: any): any =>
 const seal = (it: any) => new Sealed(it)
 const shown = (value: unknown) => inspect(value, { depth: null, sorted: true, breakLength: Infinity, compact: true })
 
+/** All values of a schema go through one codec, so that a send would show what an earlier one has left behind. */
+const senderOf = memoize((schema: AnySchema) => Codec.standard(schema))
+
 /** Gives the stored text and what two consumers read, or the error's message. */
 const send = (schema: AnySchema, value: unknown) =>
   Effect.runPromise(Effect.gen(function*() {
-    const sent = yield* Effect.exit(Codec.standard(schema).encode(value))
+    const sent = yield* Effect.exit(senderOf(schema).encode(value))
     if (Exit.isFailure(sent)) return { error: (yield* Effect.flip(sent)).message }
     const read = () => Effect.map(Codec.standard(schema).decode(sent.value), shown)
     return { text: Buffer.from(sent.value!).toString(), first: yield* read(), second: yield* read() }
@@ -135,6 +139,16 @@ describe("a key that a Standard Schema drops", () => {
     ["one item for a list", z.preprocess((it) => [it].flat(), z.array(priced))],
     ["a list's wrapper", z.preprocess((it: any) => it.a, z.array(priced)), { a: [row], passwordHash }, { a: [clean] }],
     ["one entry for a record", z.preprocess((it: any) => ({ [it.price]: it }), z.record(z.string(), priced))],
+    [
+      "a record between two transforms",
+      z.preprocess((it) => it, z.record(z.string(), z.string()).transform(({ price }) => ({ price })))
+    ],
+    [
+      "any value between two transforms",
+      z.preprocess((it) => it, z.object({ a: z.any() }).transform(({ a }) => ({ a: { price: a.price } }))),
+      { a: row },
+      { a: clean }
+    ],
     [
       "any value after a preprocessor",
       z.preprocess((it) => it, z.object({ a: z.any().transform((it) => it.price) })),
@@ -250,11 +264,17 @@ describe("a key that a preprocessor renames", () => {
     ["an object", camelCase, z.object({ n: z.number() }).default({ n: 1 }), { tax_rate: { n: 1 } }],
     ["in a transform", camelCase, z.number().optional().transform((it) => it ?? 19), { tax_rate: 19 }],
     ["null in a transform", camelCase, z.number().nullish().transform((it) => it ?? 19), { tax_rate: null }],
-    ["another name", fromVat, z.enum(["low", "high"]).default("low"), { vat: "low" }],
     ["a wrapped key", (it) => it.data ?? it, z.number().default(19), { data: { taxRate: 19 } }]
   ])("is stored although it equals its default: %s", async (_, rename, taxRate, value) => {
     const schema = z.preprocess(rename, z.object({ taxRate }).transform(wrap))
     assert.deepInclude(await send(schema, { ...value, passwordHash }), { text: JSON.stringify(value) })
+  })
+
+  it("is stored with its field if it has another name and equals the default", async () => {
+    const later = z.object({ taxRate: z.enum(["low", "high"]).default("low") })
+    for (const schema of [z.preprocess(fromVat, later), z.preprocess(fromVat, later.transform(wrap))]) {
+      assert.deepInclude(await send(schema, { vat: "low", passwordHash }), { text: `{"vat":"low","taxRate":"low"}` })
+    }
   })
 
   it.each<[string, (it: any) => unknown]>([
@@ -292,6 +312,64 @@ describe("a key that a preprocessor renames", () => {
   ])("gets a default where the schema reads it: %s", async (_, prepare, value, stored) => {
     const schema = z.preprocess(prepare, z.object({ a: z.string(), n: z.number().default(1) }))
     assert.deepInclude(await send(schema, value), { text: JSON.stringify(stored) })
+  })
+})
+
+describe("a preprocessor in any form", () => {
+  type Change = (it: any) => any
+  const order = user.extend({ note: z.string().optional(), n: z.number().default(1) })
+  const order3 = z3.object({ userId: z3.string(), note: z3.string().optional(), n: z3.number().default(1) })
+
+  describe.each<[string, (prepare: Change, end: Change) => AnySchema]>([
+    ["a transform after it", (prepare, end) => z.preprocess(prepare, order).transform(end)],
+    ["a transform within it", (prepare, end) => z.preprocess(prepare, order.transform(end))],
+    ["a pipe", (prepare, end) => z.any().transform(prepare).pipe(order).transform(end)],
+    ["a union without a tag", (prepare, end) => z.preprocess(prepare, z.union([priced, order])).transform(end)],
+    ["zod 3", (prepare, end) => z3.preprocess(prepare, order3).transform(end)],
+    ["zod 3, async", (prepare, end) => z3.preprocess(prepare, order3.transform(async (it) => end(it)))]
+  ])("with %s", (_, schemaOf) => {
+    const text = `{"user_id":"1","n":1}`
+
+    it("runs twice for a default and an unread key", async () => {
+      const rename = vi.fn(camelCase)
+      const bytes = await Effect.runPromise(Codec.standard(schemaOf(rename, seal)).encode(snakeRow))
+      assert.strictEqual(Buffer.from(bytes!).toString(), text)
+      assert.lengthOf(rename.mock.calls, 2)
+    })
+
+    it("stores the default that the last function got, although it changes its argument", async () => {
+      const schema = schemaOf(camelCase, (it) => Object.assign(it, { n: it.n * 2 }))
+      assert.deepInclude(await send(schema, snakeRow), { text, first: shown({ userId: "1", n: 2 }) })
+    })
+
+    it("stores what the last function puts into an absent field", async () => {
+      const schema = schemaOf(camelCase, (it) => ({ ...it, note: it.note ?? randomId() }))
+      const { first, second, text } = await send(schema, snakeRow)
+      assert.include(text, `"note":"random-`)
+      assert.strictEqual(first, second)
+    })
+
+    it("refuses a value for which a function reports an issue", async () => {
+      const refuse = (it: unknown, context?: z.RefinementCtx) => (context!.addIssue({ code: "custom" }), it)
+      assert.include((await send(schemaOf(refuse, seal), { userId: "1" })).error, "doesn't fit its schema")
+    })
+  })
+
+  const hide: Change = (it) => ({ ...it, note: "hidden" })
+
+  it.each<[string, AnySchema]>([
+    ["a union without a tag", z.preprocess(hide, z.union([priced, order]))],
+    ["a pipe", z.any().transform(hide).pipe(order)]
+  ])("stores no key whose value it replaces, before %s", async (_, schema) => {
+    assert.notInclude((await send(schema, { userId: "1", note: passwordHash })).text, passwordHash)
+  })
+
+  it.each<[string, Change, object]>([
+    ["respelled", (it) => ({ ...camelCase(it), note: it._note }), { user_id: "1", _note: passwordHash }],
+    ["moved", (it) => ({ ...it, note: it.passwordHash }), { userId: "1", passwordHash }]
+  ])("stores no %s key whose optional field a transform within it drops", async (_, prepare, value) => {
+    const schema = z.preprocess(prepare, order.transform(({ userId }) => ({ userId })))
+    assert.notInclude((await send(schema, value)).text, passwordHash)
   })
 })
 
@@ -372,6 +450,7 @@ describe("a default of a Standard Schema that varies", () => {
     ["within an intersection", z.object({ event_id: id }).and(z.object({})).transform(rename)],
     ["for a listed key of a record", z.record(z.enum(["event_id"]), id).transform(rename)],
     ["after a preprocessor", z.preprocess((it) => it, z.object({ event_id: id }))],
+    ["between two transforms", z.preprocess((it) => it, z.object({ event_id: id }).transform(rename))],
     ["below a renamed key", z.preprocess(camelCase, z.object({ allLines: z.array(z.object({ event_id: id })) })), {
       all_lines: [{}]
     }],
@@ -403,7 +482,7 @@ describe("a default of a Standard Schema that varies", () => {
     ["renamed", z.object({ id, event_id: z.date().default(() => new Date()) }).transform(rename)],
     ["a class", z.object({ id, event_id: price.default(() => seal(randomUUID())) })],
     ["a fallback", z.object({ id, event_id: z.date().catch(() => new Date()) })],
-    ["between two transforms", z.preprocess((it) => it, z.object({ event_id: id }).transform(rename))],
+    ["between two transforms", z.preprocess((it) => it, z.looseObject({ event_id: id }).transform(rename))],
     [
       "the second field of one schema",
       z.preprocess((it: any) => ({ id: it.id }), z.object({ id, event_id: id }))
@@ -703,7 +782,9 @@ describe("the schemas of zod", () => {
       assert.notInclude(text, passwordHash, about)
       assert.strictEqual(first, second, about)
       assert.strictEqual(withoutIds(first), withoutIds(shown(schema.parse(value(true)))), about)
-      assert.strictEqual(withoutIds(text), withoutIds((await send(schema, value(false))).text!), about)
+      for (const isDirty of [false, true]) {
+        assert.strictEqual(withoutIds(text), withoutIds((await send(schema, value(isDirty))).text!), about)
+      }
     }
     assert.isBelow(refusals, count / 4)
   }, 600_000)
@@ -751,6 +832,8 @@ describe("the schemas of zod behind a renaming", () => {
     for (let seed = 1; seed <= Number(process.env.GENERATED_SCHEMAS ?? 100); seed++) {
       const { schemaOf, value } = renamedSampleOf(seeded(seed), seed % 3)
       const [sender, reader] = [1, 2].map((n) => z.preprocess(deepCamelCase, schemaOf(n)))
+      // An earlier value has the same keys, and none that equals a default.
+      await send(sender, JSON.parse(JSON.stringify(value), (_, it) => it === 1 ? 7 : it))
       const { error, first, text } = await send(sender, value)
       const about = `seed ${seed}: ${text ?? error}`
       assert.isUndefined(error, about)
@@ -778,6 +861,7 @@ const preprocessors: ReadonlyArray<(it: any) => unknown> = [
 /** A field's schema, and the values that it may be given. */
 const preprocessedFields: ReadonlyArray<readonly [z.ZodType, ...Array<unknown>]> = [
   [z.number(), 7],
+  [z.number().optional(), undefined, 7],
   [z.number().default(19), undefined, 7, 19],
   [z.number().catch(19), undefined, 7, 19, "7"],
   [z.number().transform((it) => new Decimal(it)), 7],
@@ -788,6 +872,8 @@ const preprocessedFields: ReadonlyArray<readonly [z.ZodType, ...Array<unknown>]>
   [z.array(priced.extend({ id: z.string().default(randomId) })), [], [row, clean]],
   [priced.default({ price: "0" }), undefined, row, { price: "0" }],
   [priced.loose(), row],
+  [z.unknown(), 7, row],
+  [z.record(z.string(), z.string()), row],
   [z.discriminatedUnion("t", [priced.extend({ t: z.literal(1) }), z.object({ t: z.literal(2) })]), { ...row, t: 2 }]
 ]
 
@@ -813,42 +899,82 @@ describe("the schemas of zod behind a function that replaces a value", () => {
   }, 600_000)
 })
 
-describe("the one trial for a z.preprocess", () => {
+/** A function, the schema after it, and a few values, which often have the same keys. */
+const preprocessedSampleOf = (random: Random) => {
+  const [[taxRate, ...rates], [theRest, ...rests]] = [0, 1].map(() => pick(random, preprocessedFields))
+  const prepare = pick(random, preprocessors)
+  const later: z.ZodType<any, any> = pick(random, [z.object, z.object, z.looseObject])({ taxRate, theRest })
+  const valueOf = () => ({
+    [pick(random, ["taxRate", "tax_rate"])]: pick(random, rates),
+    vat: pick(random, [undefined, 7, 19]),
+    [pick(random, ["theRest", "the_rest"])]: pick(random, rests),
+    password_hash: pick(random, [undefined, passwordHash])
+  })
+  const isNested = random(2) === 0
+  const outerOf = memoize((part: z.ZodType) => z.object({ part }))
+  const outcomeOf = async (part: z.ZodType, fields: ReturnType<typeof valueOf>) => {
+    // A key that is read and changes nothing may be stored or not. The output shows whether it was needed.
+    const isVatSpare = [preferVat, moveVat].includes(prepare) &&
+      (fields.taxRate !== undefined || taxRate instanceof z.ZodCatch)
+    const { error, first, second, text } = await (isNested ? send(outerOf(part), { part: fields }) : send(part, fields))
+    const json = text && JSON.parse(withoutIds(text), (key, it) => key === "vat" && isVatSpare ? undefined : it)
+    const output = text && (await part.parseAsync(isNested ? JSON.parse(text).part : JSON.parse(text)))
+    return { error, isEqual: first === second, json, output: output && withoutIds(shown(output)) }
+  }
+  // A z.codec leaves every value to the separate trials.
+  const same = (it: any) => it
+  const byTrials = (schema: z.ZodType<any, any>, first: z.ZodType = z.transform(prepare)) =>
+    z.codec(first, schema, { decode: same, encode: same })
+  return { byTrials, isNested, later, outcomeOf, prepare, values: Array.from({ length: 4 }, valueOf) }
+}
+
+describe("the one trial for a preprocessor", () => {
+  const seeds = Number(process.env.GENERATED_SCHEMAS ?? 150)
+
   it("property: stores what the separate trials store", async () => {
-    for (let seed = 1; seed <= Number(process.env.GENERATED_SCHEMAS ?? 300); seed++) {
+    for (let seed = 1; seed <= seeds; seed++) {
+      const { byTrials, later, outcomeOf, prepare, values } = preprocessedSampleOf(seeded(seed))
+      const union = z.union([z.object({ other: z.string() }), later])
+      const [schema, ...references] = [
+        [z.preprocess(prepare, later), byTrials(later)],
+        [z.preprocess(prepare, later).refine(() => true), byTrials(later)],
+        // The one trial treats these two as a plain preprocessor, and the separate trials may store a field in place of its key.
+        [z.any().transform(prepare).pipe(later), byTrials(later, z.any().transform(prepare)), byTrials(later)],
+        [z.preprocess(prepare, union), byTrials(union), byTrials(later)]
+      ][seed % 4]
+      for (const value of values) {
+        const expected = await Promise.all(references.map((it) => outcomeOf(it, value)))
+        assert.includeDeepMembers(expected, [await outcomeOf(schema, value)], `seed ${seed}: ${shown(value)}`)
+      }
+    }
+  }, 600_000)
+
+  const ends: ReadonlyArray<(it: any) => unknown> = [
+    (it) => ({ ...it, sum: 1 }),
+    (it) => new Decimal(it),
+    ({ theRest }) => ({ theRest }),
+    (it) => (delete it.theRest, it),
+    (it) => ({ ...it, theRest: it.theRest ?? randomId() })
+  ]
+
+  it("property: before a transform, stores no further undeclared key, and gives the same output", async () => {
+    for (let seed = 1; seed <= seeds; seed++) {
       const random = seeded(seed)
-      const [[taxRate, ...rates], [theRest, ...rests]] = [0, 1].map(() => pick(random, preprocessedFields))
-      const [prepare, later] = [
-        pick(random, preprocessors),
-        pick(random, [z.object, z.object, z.looseObject])({ taxRate, theRest })
-      ]
-      const fields = {
-        [pick(random, ["taxRate", "tax_rate"])]: pick(random, rates),
-        vat: pick(random, [undefined, 7, 19]),
-        [pick(random, ["theRest", "the_rest"])]: pick(random, rests),
-        password_hash: pick(random, [undefined, passwordHash])
+      const { byTrials, isNested, later, outcomeOf, prepare, values } = preprocessedSampleOf(random)
+      const end = pick(random, ends)
+      const [schema, reference] = seed % 2 === 0
+        ? [z.preprocess(prepare, later).transform(end), byTrials(later).transform(end)]
+        : [z.preprocess(prepare, later.transform(end)), byTrials(later.transform(end))]
+      const undeclaredIn = (json: any) => Object.keys(isNested ? json.part : json).filter((it) => !/[A-Z]/.test(it))
+      for (const value of values) {
+        const [got, expected] = [await outcomeOf(schema, value), await outcomeOf(reference, value)]
+        const about = `seed ${seed}: ${shown({ value, got, expected })}`
+        if (expected.error !== undefined) continue
+        assert.isUndefined(got.error, about)
+        assert.strictEqual(got.output, expected.output, about)
+        assert.isTrue(got.isEqual || !expected.isEqual, about)
+        assert.includeMembers(undeclaredIn(expected.json), undeclaredIn(got.json), about)
       }
-      const isNested = random(2) === 0
-      // A key that is read and changes nothing may be stored or not. The output shows whether it was needed.
-      const isVatSpare = [preferVat, moveVat].includes(prepare) &&
-        (fields.taxRate !== undefined || taxRate instanceof z.ZodCatch)
-      const outcomeOf = async (part: z.ZodType) => {
-        const sent = await (isNested ? send(z.object({ part }), { part: fields }) : send(part, fields))
-        const { error, first, second, text } = sent
-        const json = text && JSON.parse(withoutIds(text), (key, it) => key === "vat" && isVatSpare ? undefined : it)
-        const output = text && (await part.parseAsync(isNested ? JSON.parse(text).part : JSON.parse(text)))
-        return {
-          error,
-          isEqual: first === second,
-          json,
-          output: output && withoutIds(inspect(output, { depth: null, sorted: true }))
-        }
-      }
-      // A z.codec leaves every value to the separate trials.
-      const same = (it: any) => it
-      const expected = await outcomeOf(z.codec(z.transform(prepare), later, { decode: same, encode: same }))
-      const schema = z.preprocess(prepare, later)
-      assert.deepEqual(await outcomeOf(seed % 2 === 0 ? schema : schema.refine(() => true)), expected, `seed ${seed}`)
     }
   }, 600_000)
 })
