@@ -224,7 +224,7 @@ describe("a nested union", () => {
     class Cat extends Schema.Class<Cat>("Cat")({ name: String }) {}
     const Pet = Struct({ name: String, age: optionalKey(Int) })
     const checked = (member: AnySchema) =>
-      Union([member, Schema.Date]).check(Schema.makeFilter((it: any) => it.name !== "Rex"))
+      Union([member, Struct({ b: Int }), Schema.Date]).check(Schema.makeFilter((it: any) => it.name !== "Rex"))
 
     it("refuses a plain object that would arrive as its class, unless the check rules the class out", () => {
       const codec = jsonOf(Union([checked(Cat), Pet]))

@@ -184,6 +184,12 @@ describe("the limits of nested unions", () => {
     assert.deepStrictEqual(within(20 * 50, () => decode(codec, encode(codec, value))), value)
   })
 
+  it("classes in unions with a check don't double the work with each level", () => {
+    const checked = (member: AnySchema) => Schema.Union([member, Schema.Date]).check(Schema.makeFilter(() => true))
+    const [codec, value] = [jsonOf(recursive((l) => classes(l).map(checked))), nested(16, inStruct, 1)]
+    assert.strictEqual(within(10 * 16 ** 2, () => encode(codec, value)), textOf(value))
+  })
+
   it("a function that makes a new schema for each level is stopped, and the error asks for tags", () => {
     const make = (): AnySchema =>
       Schema.Union([Struct({ l: Schema.suspend(make), b: String }), Struct({ l: Schema.suspend(make), b: Int }), Leaf])
