@@ -28,7 +28,7 @@ import { Activity } from "./activeState.ts"
 import type { Consumer } from "./consumer.ts"
 import { LetterWriter, openLetterWriter } from "./deadLetter/writer.ts"
 import { asByteStream, decoderOf } from "./delivery/decoder.ts"
-import { MessageDelivery, type Taking } from "./delivery/delivery.ts"
+import { directReceives, MessageDelivery, type Taking } from "./delivery/delivery.ts"
 import { gather, limitsOf } from "./delivery/gather.ts"
 import { messageStreams } from "./delivery/messageStream.ts"
 import { PoisonMessages } from "./delivery/poisonMessages.ts"
@@ -283,6 +283,7 @@ export const open = Effect.fnUntraced(function*<A>(
       topic
     )
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
+  directReceives.set(consumer.receive, messageDelivery.receiveNow)
   const segments = Array.from(scalable, (one) => one.segments)
   return {
     consumer,

@@ -6,6 +6,7 @@ import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import type * as Core from "../Consumer.ts"
 import { byteStreamOf } from "../Consumer/delivery/decoder.ts"
+import { directReceives } from "../Consumer/delivery/delivery.ts"
 import { SkipsVoid } from "../Consumer/delivery/unsettledMessages.ts"
 import { stateOf } from "../Consumer/messages/deliveredEntry.ts"
 import { State } from "../Consumer/messages/messageState.ts"
@@ -112,8 +113,10 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
     this.life.iterate(byteStreamOf(message))
 
   /** Waits for the next message, which you must acknowledge. A close rejects it with an `AlreadyClosedError`. */
-  readonly receive = (options?: WaitOptions): Promise<Message<A>> =>
-    waitFor(this.life, this.core.receive, { operation: "receive", topic: this.topic }, options)
+  readonly receive = async (options?: WaitOptions): Promise<Message<A>> => {
+    const queued = options === undefined ? directReceives.get(this.core.receive)?.() : undefined
+    return queued ?? await waitFor(this.life, this.core.receive, { operation: "receive", topic: this.topic }, options)
+  }
 
   /** Receives messages until `maxMessages`, `maxBytes` or `maxWait` is reached. The result may be empty. */
   readonly receiveBatch = (options?: Core.ReceiveBatchOptions): Promise<ReadonlyArray<Message<A>>> =>

@@ -1,5 +1,6 @@
 /** The calls that don't wait start no fiber, and behave as those that do. */
 import { Effect } from "effect"
+import { setImmediate as turn } from "node:timers/promises"
 import { assert, describe, it } from "vitest"
 import { Codec, Topic } from "../../src/promises.ts"
 import { input, rejectionOf, rejects, setUp, work } from "./support.ts"
@@ -11,7 +12,7 @@ const fibersOf = (call: () => unknown): number => {
 }
 
 describe("calls without a fiber", () => {
-  it("a send that joins a batch, an ack and a view's get start none", async () => {
+  it("a send that joins a batch, a receive of a queued message, an ack and a view's get start none", async () => {
     const { broker, client } = await setUp()
     const producer = await client.createProducer({ topic: input, batching: { maxDelay: "1 minute" } })
     const consumer = await client.subscribe(work)
@@ -19,9 +20,13 @@ describe("calls without a fiber", () => {
     const sends = [producer.send("a", { key: "k" })]
     assert.strictEqual(fibersOf(() => sends.push(producer.send("b", { key: "k" }))), 0)
     await Promise.all([producer.flush(), ...sends])
-    const [first, second] = [await consumer.receive(), await consumer.receive()]
+    const first = await consumer.receive()
+    // A call that finds the event loop's turn used up yields in a fiber.
+    await turn()
+    let second!: ReturnType<typeof consumer.receive>
+    assert.strictEqual(fibersOf(() => second = consumer.receive()), 0)
     assert.strictEqual(fibersOf(() => consumer.ack(first)), 0)
-    await consumer.ack(second)
+    await consumer.ack(await second)
     await consumer.close()
     assert.strictEqual(broker.backlog("input", "work"), 0)
     const view = await client.createTableView({ topic: input })

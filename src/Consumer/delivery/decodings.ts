@@ -66,6 +66,11 @@ export class Decodings<A> {
     deps.queue.onCleared = (session) => this.onCleared(session)
   }
 
+  /** Reading ahead uses the context of the fiber that takes a message. */
+  get needsFiber(): boolean {
+    return this.readAhead !== undefined
+  }
+
   has(message: Envelope): boolean {
     return this.all.size > 0 && this.all.has(message)
   }
