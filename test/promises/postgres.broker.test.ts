@@ -383,6 +383,15 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     assert.deepStrictEqual([await count("effects"), await count(inboxIds)], [0, 1])
   })
 
+  it("a handler's context keeps its signal in a spread, a derived object and a proxy", async () => {
+    const { inbox } = await setUp()
+    const signals = new Set<AbortSignal>()
+    await inbox.once((_, given) => {
+      for (const it of [given, { ...given }, Object.create(given), new Proxy(given, {})]) signals.add(it.signal)
+    })(withId("1"), context)
+    assert.deepStrictEqual([...signals].map(({ aborted }) => aborted), [false])
+  })
+
   it("sends that overlap keep their order, and read their values at once", async () => {
     const { client, pool, subscribe, topic: { name } } = await setUp()
     const encode = ({ text }: { text: string }) =>

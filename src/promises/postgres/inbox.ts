@@ -55,6 +55,9 @@ const lend = (db: Queryable, hasSucceeded: () => boolean): unknown => {
   return new Proxy(db, { get: (_, name) => Reflect.get(Object.hasOwn(own, name) ? own : db, name) })
 }
 
+/** A private field would be out of reach for a proxy of the context, or an object that derives from it. */
+const ownCall = Symbol("effect-pulsar/promises/call")
+
 /** The second argument of a handler. Its properties are its own, so that a handler can spread them. */
 class InboxContext<Db> implements HandlerContext {
   /** The call makes its signal only for a handler that reads it. V8 is slow if each object has a getter of its own. */
@@ -62,17 +65,17 @@ class InboxContext<Db> implements HandlerContext {
     enumerable: true,
     configurable: true,
     get(this: InboxContext<unknown>) {
-      return this.#call.signal
+      return this[ownCall].signal
     }
   }
 
-  readonly #call: Call
+  readonly [ownCall]: Call
   readonly attempt: number
   readonly db: Db
   declare readonly signal: AbortSignal
 
   constructor(call: Call, db: Db) {
-    this.#call = call
+    this[ownCall] = call
     this.attempt = call.attempt
     this.db = db
     Object.defineProperty(this, "signal", InboxContext.#signal)
