@@ -162,7 +162,9 @@ interface Addition {
   readonly value: unknown
 }
 
-const isAdded = (given: unknown, read: unknown): boolean => given == null && read !== given && read !== undefined
+/** Whether the output has a value where the input has none. An empty text counts as none, because of `id || newId()`. */
+export const isAdded = (given: unknown, read: unknown): boolean =>
+  read !== given && (given === "" ? typeof read === "string" : given == null && read !== undefined)
 
 /** Whether an object has a value for a name, in any spelling. */
 const hasField = (json: object, name: string): boolean =>
@@ -198,9 +200,12 @@ const additionsOf = (shape: TransformShape, top: Place, whole: unknown): Readonl
         const value = output[key]
         if (isObjectOrArray(given)) visit(place.at(key), value, [...keys, key])
         else if (isAdded(given, value) && mayFill(key)) {
-          const spelling = spellingOf(key, Object.keys(json).filter((it) => json[it] !== null || value === null))
-          if (spelling === undefined) found.push({ place: place.at(key), keys: [...keys, key], value })
-          else if (shape.later.length > 0 && isObjectOrArray(value)) visit(place.at(spelling), value, [...keys, key])
+          const spelling = spellingOf(key, Object.keys(json).filter((it) => !isAdded(json[it], value)))
+          if (spelling === undefined) {
+            // The value replaces a null or an empty text under its given key, which a renaming might prefer to a second key.
+            const name = given === undefined ? spellingOf(key, Object.keys(json)) ?? key : key
+            found.push({ place: place.at(name), keys: [...keys, key], value })
+          } else if (shape.later.length > 0 && isObjectOrArray(value)) visit(place.at(spelling), value, [...keys, key])
         }
       }
     }
@@ -314,6 +319,15 @@ const storeInEnvelope = Effect.fnUntracedEager(
   }
 )
 
+/** Leaves out the keys of an output's path that only a transform has made, such as that of an envelope. */
+const inputKeysOf = (shape: TransformShape, json: unknown, [key, ...keys]: Keys): Keys => {
+  if (key === undefined) return []
+  const given = typeof key === "string" && isPlain(json) ? spellingOf(key, Object.keys(json)) : key
+  return given !== undefined || outlineOf(shape.schema).fields.has(key as string)
+    ? [key, ...inputKeysOf(shape, valueAt(json, [given]), keys)]
+    : inputKeysOf(shape, json, keys)
+}
+
 const checkHidden = Effect.fnUntracedEager(
   function*(shape: TransformShape, place: Place, output: unknown, rest: ReadonlyArray<Addition>, draft: Draft) {
     const again = yield* read(shape.schema, place.json)
@@ -327,7 +341,7 @@ const checkHidden = Effect.fnUntracedEager(
     const hidden = hiddenIn(shape)
     const pathTo = (keys: Keys) => fieldPath(draft.schema, [...place.keys, ...keys])
     const named = varying.find(({ keys }) => keys.some((key) => hidden.includes(key as string)))
-    if (named !== undefined) return yield* refuse(unstorable(pathTo(named.keys)))
+    if (named !== undefined) return yield* refuse(unstorable(pathTo(inputKeysOf(shape, place.json, named.keys))))
     if (varying.length > 0 || likenessOf(first.value, again.value) !== "same") {
       // A transform may have renamed the field, so a default that the message lacks is the likely cause.
       const mayBeUsed = (name: string) => movableIn(shape).includes(name) || hasKey(first.value, name)
@@ -335,7 +349,9 @@ const checkHidden = Effect.fnUntracedEager(
       if (absent >= 0) return yield* refuse(unstorable(pathTo(hidden[absent] === undefined ? [] : [hidden[absent]])))
     }
     for (const it of rest) {
-      if (varying.some(({ keys }) => keys.includes(it.place.key))) draft.doubts.warn(unstorable(draft.pathOf(it.place)))
+      if (varying.some(({ keys }) => keys.includes(it.keys.at(-1)!))) {
+        draft.doubts.warn(unstorable(draft.pathOf(it.place)))
+      }
     }
   }
 )
