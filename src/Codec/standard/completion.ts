@@ -33,6 +33,7 @@ import {
   viewOf
 } from "./shape.ts"
 import { shapeOf } from "./shapeReading.ts"
+import { mayDropPrepared, removeUnusedKeys } from "./unusedKeys.ts"
 import { read, type Validate, type Verdict } from "./validation.ts"
 
 const haveSameKeys = (input: unknown, output: unknown): boolean => {
@@ -314,16 +315,32 @@ class Walk {
     const halves = halvesOf(shape)
     if (json === undefined || this.open !== undefined) return this.withTrials(shape, place, output)
     if (isOnlyRespelled(output, json) && !holdsResemblance(shape, json) && looseDefaultsOf(shape).length === 0) return
+    if (!isObjectOrArray(json)) return this.withTrials(shape, place, output)
     // At the root, the first validation has served for this attempt.
-    if (halves === undefined || shape === shapeOf(draft.schema) || !isObjectOrArray(json)) {
-      return this.withTrials(shape, place, output)
-    }
+    if (halves === undefined || shape === shapeOf(draft.schema)) return this.withoutUnused(shape, place, output)
     this.after(() => completeAtOnce(halves, json, output), (walk, it) => {
-      if (it?.stored === undefined) return walk.withTrials(shape, place, output)
-      if (it.stored === json) return
-      // The defaults of a new run have not met the checks around this part.
-      if (it.value === output) draft.setOnTrial(place, it.stored)
-      else draft.set(place, it.stored)
+      if (it?.stored === undefined || it.mayHoldUnused) walk.withoutUnused(shape, place, output)
+      else walk.store(it, place, output)
+    })
+  }
+
+  private store({ stored, value }: Completed, place: Place, output: unknown): void {
+    if (stored === place.json) return
+    // The defaults of a new run have not met the checks around this part.
+    if (value === output) this.draft.setOnTrial(place, stored)
+    else this.draft.set(place, stored)
+  }
+
+  /** Removes the keys that only the final output shows to be needless, and completes the rest. */
+  private withoutUnused(shape: TransformShape, place: Place, output: unknown): void {
+    if (!mayDropPrepared(shape)) return this.withTrials(shape, place, output)
+    const halves = halvesOf(shape)
+    this.after(() => removeUnusedKeys(shape, place, output, this.draft), (walk, current) => {
+      if (halves === undefined) return walk.withTrials(shape, place, current)
+      walk.after(
+        () => completeAtOnce(halves, place.json, output),
+        (next, it) => it?.stored === undefined ? next.withTrials(shape, place, current) : next.store(it, place, output)
+      )
     })
   }
 
@@ -396,7 +413,7 @@ export const makeCompletion = (schema: object, validate: Validate<unknown>, doub
           (it) => it ? Effect.succeed(it) : validateWhole(written)
         ),
     complete: (written, verdict) => {
-      const stored = "stored" in verdict ? verdict.stored : undefined
+      const stored = "stored" in verdict && !verdict.mayHoldUnused ? verdict.stored : undefined
       if (stored === undefined) return walk(written, verdict.value)
       return Effect.succeed(stored === written.json ? written.text : JSON.stringify(stored))
     }

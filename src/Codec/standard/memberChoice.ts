@@ -15,6 +15,13 @@ export const refusesAbsence = ({ kind, schema }: Shape): boolean => {
   return Exit.isExit(verdict) && Exit.isSuccess(verdict) && (verdict.value as Verdict<unknown>).problem !== undefined
 }
 
+/** Whether a field is known to be refused if it is absent. */
+export const isRequired = memoize((shape: Shape): boolean => {
+  if (shape.kind === "wrapper") return !shape.isOptional && isRequired(shape.inner)
+  if (shape.kind === "transform") return isRequired(shape.inner)
+  return "members" in shape ? shape.members.every(isRequired) : refusesAbsence(shape)
+})
+
 const requiredOf = memoize((shape: Shape): ReadonlyArray<string> =>
   shape.kind === "object" ? [...shape.fields].flatMap(([name, it]) => refusesAbsence(it) ? [name] : []) : []
 )

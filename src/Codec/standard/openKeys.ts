@@ -65,7 +65,7 @@ const declaredIn = (holder: Shape | undefined, key: string | number): Shape | un
 const maxSpellings = 200
 
 /** The part of an output under a key, or under another spelling that no other key has a claim to. */
-const arrivedAt = (output: unknown, { holder, key }: Place): unknown => {
+export const arrivedAt = (output: unknown, { holder, key }: Place): unknown => {
   const part = valueAt(output, [key])
   if (part !== undefined || typeof key === "number" || !isPlain(output)) return part
   const keys = Object.keys(output)
@@ -101,14 +101,14 @@ export const outputOf = ({ schema }: TransformShape, { json }: Place): Effect.Ef
 /** Each trial validates the whole part. This is the most JSON, in characters, that the trials of one part may read. */
 const maxTrialSize = 20_000_000
 
-const maxTrialsOf = ({ json }: Place): number => Math.max(64, maxTrialSize / JSON.stringify(json).length)
+export const maxTrialsOf = ({ json }: Place): number => Math.max(64, maxTrialSize / JSON.stringify(json).length)
 
 /** The keys of one name in all items of a list share a trial. */
-const byField = (keys: ReadonlyArray<OpenKey>) =>
+export const byField = <K extends Pick<OpenKey, "place">>(keys: ReadonlyArray<K>) =>
   Map.groupBy(keys, ({ place }) => JSON.stringify(place.keys.filter((it) => typeof it === "string")))
 
 /** The transform whose keys are being settled. */
-interface Site {
+export interface Site {
   readonly shape: TransformShape
   /** The place of its input. */
   readonly top: Place
@@ -135,8 +135,11 @@ const probeKeys = ({ draft, shape, top }: Site, keys: ReadonlyArray<OpenKey>, ch
   probe(shape, top, keys.map((it) => it.place), change, draft)
 
 /** Removes the keys if the output stays the same. */
-const trial = Effect.fnUntracedEager(
-  function*({ draft, output, shape, top }: Site, keys: ReadonlyArray<OpenKey>): Effect.fn.Return<Likeness> {
+export const trial = Effect.fnUntracedEager(
+  function*(
+    { draft, output, shape, top }: Site,
+    keys: ReadonlyArray<Pick<OpenKey, "place">>
+  ): Effect.fn.Return<Likeness> {
     const values = keys.map(({ place }) => place.json)
     const holders = [...new Set(keys.map(({ place }) => place.holder))].map((it) => [it, { ...it }] as const)
     const remove = () => keys.forEach(({ place }) => draft.setOnTrial(place, undefined))

@@ -9,10 +9,11 @@ import * as Effect from "effect/Effect"
 import { isObjectOrArray } from "effect/Predicate"
 import { memoize } from "../effectSchema/members.ts"
 import { ownField, type PlainObject, setOwn } from "../plainData.ts"
+import { isAdded } from "./defaults.ts"
 import { likenessOf } from "./differences.ts"
 import { type Halves, type Reading, readInHalves, runStages } from "./halves.ts"
 import { copyJson, hasJson, isPlain, jsonOf } from "./json.ts"
-import { candidatesOf, refusesAbsence } from "./memberChoice.ts"
+import { candidatesOf, isRequired, refusesAbsence } from "./memberChoice.ts"
 import { isOnlyRespelled } from "./openKeys.ts"
 import { hasTwin, lettersOf, spellingOf } from "./paths.ts"
 import { hasDefault, looseDefaultsOf } from "./probes.ts"
@@ -55,7 +56,7 @@ const memberOf = (union: UnionShape, prepared: PlainObject, output: PlainObject)
   return members.length === 1 ? members[0] : undefined
 }
 
-/** Whether a field's key has to be stored whatever a later function makes of it: the field is required, or has a default. */
+/** Whether a field always has a value: it is required, or has a default. */
 const isNeeded = memoize((shape: Shape): boolean => {
   if (shape.kind === "default") return shape.replaces.includes(undefined)
   if (shape.kind === "wrapper") return !shape.isOptional && isNeeded(shape.inner)
@@ -205,15 +206,18 @@ const guessFields = (
   return guessed ?? json
 }
 
+const partAt = (holder: unknown, key: string | number): unknown =>
+  isObjectOrArray(holder) ? ownField(holder as PlainObject, key as string) : undefined
+
 /**
  * Whether the functions after the schema give no reason to store other JSON. They do if they drop an optional field that was
  * respelled, or change a record or a field of any type, because a key may then be needless. They also do if they fill in an absent
- * field, which is a default.
+ * or empty field, which is a default.
  */
 const suitsEnd = (shape: Shape | undefined, json: unknown, end: unknown): boolean => {
   if (shape === undefined || !isObjectOrArray(json)) return shape !== undefined
   const view = viewOf(shape, json)
-  const endAt = (key: string | number) => isObjectOrArray(end) ? ownField(end as PlainObject, key as string) : undefined
+  const endAt = (key: string | number) => partAt(end, key)
   if (Array.isArray(json)) return json.every((it, i) => suitsEnd(partOf(view, i), it, endAt(i)))
   if (view.kind !== "object" || !isClosed(view)) return hasJson(end, json)
   const given: Array<string> = []
@@ -223,12 +227,38 @@ const suitsEnd = (shape: Shape | undefined, json: unknown, end: unknown): boolea
     if (name === undefined) continue
     const [field, part] = [view.fields.get(name)!, json[key]]
     if (name !== key && !isNeeded(field) && !isOnlyRespelled(endAt(name), part)) return false
-    if (part === null ? endAt(name) != null : !suitsEnd(field, part, endAt(name))) return false
+    if (isAdded(part, endAt(name)) || !suitsEnd(field, part, endAt(name))) return false
     given.push(name)
   }
   for (const name of view.fields.keys()) if (endAt(name) !== undefined && !given.includes(name)) return false
   return true
 }
+
+/** Whether the end result shows each given field that could be left out. `made` is what the last functions got. */
+const showsGiven = (shape: Shape | undefined, json: unknown, made: unknown, end: unknown): boolean => {
+  if (shape === undefined || !isObjectOrArray(json)) return true
+  const view = viewOf(shape, json)
+  if (Array.isArray(json)) {
+    return json.every((it, i) => showsGiven(partOf(view, i), it, partAt(made, i), partAt(end, i)))
+  }
+  if (view.kind !== "object") return true
+  for (const key in json) {
+    const name = nameOf(view, key)
+    if (name === undefined) continue
+    const [field, part] = [view.fields.get(name)!, (json as PlainObject)[key]]
+    if (!isObjectOrArray(part) && isRequired(field)) continue
+    const [before, after] = [partAt(made, name), partAt(end, name)]
+    // If the functions have passed on the very object, they may have changed it.
+    const isShown = isObjectOrArray(part)
+      ? (isRequired(field) || isObjectOrArray(after)) && showsGiven(field, part, before, after)
+      : hasJson(after, part) || (after !== undefined && after === before && end !== made)
+    if (!isShown) return false
+  }
+  return true
+}
+
+const showsMoved = ({ field, key, name }: Move, json: PlainObject, end: unknown): boolean =>
+  isRequired(field) || partAt(end, name) === json[key]
 
 /** Whether the field has another value without the key. An equal value alone may be chance. */
 const isRead = ({ prepare }: Halves, json: PlainObject, { key, name }: Move): Effect.Effect<boolean> => {
@@ -249,10 +279,14 @@ const confirmed = (halves: Halves, guessed: unknown, output: unknown, moves?: Ar
     return isRight ? guessed : undefined
   })
 
-/** Gives the JSON to store, or undefined if the separate trials have to find it. */
-const completed = (halves: Halves, json: unknown, { prepared, value }: Reading): Effect.Effect<unknown> => {
+/** Gives the JSON to store, or undefined if the separate trials have to find it. It adds the keys that seem moved to `moves`. */
+const completed = (
+  halves: Halves,
+  json: unknown,
+  { prepared, value }: Reading,
+  moves: Array<Move>
+): Effect.Effect<unknown> => {
   if (hasJson(value, json) && looseDefaultsOf(halves.shape).length === 0) return Effect.succeed(json)
-  const moves: Array<Move> = []
   const guessed = guess(halves.shape, json, prepared, value, doubtOf(halves), moves)
   if (guessed === json || guessed === undefined) return Effect.succeed(guessed)
   if (halves.finish.length > 0 && !moves.every(({ field }) => isNeeded(field))) return Effect.undefined
@@ -269,6 +303,8 @@ export interface Completed {
   readonly value: unknown
   /** The JSON to store, or undefined if the separate trials have to find it. */
   readonly stored: unknown
+  /** Whether `stored` may hold a key whose field the last functions drop. */
+  readonly mayHoldUnused?: boolean
   readonly problem?: undefined
 }
 
@@ -284,12 +320,18 @@ export const completeAtOnce = (
   const { finish, shape } = halves
   return Effect.flatMapEager(readInHalves(halves, json, finish.length === 0 ? output : undefined), (reading) => {
     if (reading === undefined) return Effect.undefined
-    return Effect.flatMapEager(completed(halves, json, reading), (stored) => {
+    const moves: Array<Move> = []
+    return Effect.flatMapEager(completed(halves, json, reading, moves), (stored) => {
       if (finish.length === 0) return Effect.succeed({ value: reading.value, stored })
       // These functions run last, because they may change their argument.
       return Effect.mapEager(runStages(finish, reading.value), (end) =>
         end.problem === undefined
-          ? { value: end.value, stored: suitsEnd(shape, stored, end.value) ? stored : undefined }
+          ? {
+            value: end.value,
+            stored: suitsEnd(shape, stored, end.value) ? stored : undefined,
+            mayHoldUnused: !showsGiven(shape, json, reading.value, end.value) ||
+              !moves.every((it) => showsMoved(it, json as PlainObject, end.value))
+          }
           : undefined)
     })
   })

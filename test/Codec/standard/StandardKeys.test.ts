@@ -349,6 +349,12 @@ describe("a preprocessor in any form", () => {
       assert.strictEqual(first, second)
     })
 
+    it.each(["note", "n"])("stores no key whose field the last function drops: %s", async (name) => {
+      const schema = schemaOf(camelCase, ({ userId }) => ({ userId }))
+      const value = { ...snakeRow, [name]: name === "n" ? 7 : passwordHash }
+      assert.deepInclude(await send(schema, value), { text })
+    })
+
     it("refuses a value for which a function reports an issue", async () => {
       const refuse = (it: unknown, context?: z.RefinementCtx) => (context!.addIssue({ code: "custom" }), it)
       assert.include((await send(schemaOf(refuse, seal), { userId: "1" })).error, "doesn't fit its schema")
@@ -370,6 +376,89 @@ describe("a preprocessor in any form", () => {
   ])("stores no %s key whose optional field a transform within it drops", async (_, prepare, value) => {
     const schema = z.preprocess(prepare, order.transform(({ userId }) => ({ userId })))
     assert.notInclude((await send(schema, value)).text, passwordHash)
+  })
+})
+
+describe("a transform after a preprocessor", () => {
+  const drop = ({ auth: _auth, passwordHash: _hash, ...it }: any) => it
+
+  describe.each<[string, (object: z.ZodType) => AnySchema, ((it: object) => unknown)?]>([
+    ["outside", (it) => z.preprocess(camelCase, it).transform(drop)],
+    ["within", (it) => z.preprocess(camelCase, it.transform(drop))],
+    ["in a field", (it) => z.object({ a: z.preprocess(camelCase, it).transform(drop) }), (a) => ({ a })],
+    ["around a list", (it) => z.array(z.preprocess(camelCase, it)).transform((all) => all.map(drop)), (it) => [it, it]]
+  ])("%s", (_, schemaOf, wrap = (it) => it) => {
+    it.each<[string, z.ZodType]>([
+      ["optional", z.string().optional()],
+      ["nullish", z.string().nullish()],
+      ["with a default", z.string().default("")],
+      ["with a check and a default", z.string().length(6).default("------")],
+      ["an enum", z.enum([passwordHash]).optional()]
+    ])("keeps a respelled key out of the message by dropping its field: %s", async (_, field) => {
+      const { error, text } = await send(schemaOf(user.extend({ passwordHash: field })), wrap(snakeRow))
+      assert.isUndefined(error)
+      assert.notInclude(text, passwordHash)
+    })
+
+    it("keeps an object out of the message by dropping its field", async () => {
+      const [token, value] = [z.object({ token: z.string().optional() }), {
+        ...snakeClean,
+        auth: { token: passwordHash }
+      }]
+      for (const auth of [token, token.optional(), token.default({})]) {
+        const { error, text } = await send(schemaOf(user.extend({ auth })), wrap(value))
+        assert.isUndefined(error)
+        assert.notInclude(text, passwordHash)
+      }
+    })
+  })
+
+  it("gets a declared expiry that makes no difference yet", async () => {
+    const schema = z.preprocess(camelCase, z.object({ expiry: z.coerce.date().optional() }))
+      .transform(({ expiry }) => ({ isExpired: expiry !== undefined && expiry < new Date() }))
+    const value = { expiry: "2999-01-01T00:00:00.000Z" }
+    assert.deepInclude(await send(schema, value), { text: JSON.stringify(value) })
+  })
+})
+
+const camelCaseInPlace = (it: any): unknown => {
+  for (const key of Object.keys(it).filter((key) => key.includes("_"))) {
+    Object.assign(it, camelCase({ [key]: it[key] }))
+    delete it[key]
+  }
+  return it
+}
+
+const withoutBlanks = (it: any): unknown =>
+  camelCase(Object.fromEntries(Object.entries(it).map(([key, part]) => [key, part === "" ? undefined : part])))
+
+describe("an id that takes the place of null or an empty text", () => {
+  const fill = (it: any) => ({ ...it, eventId: it.eventId || randomId() })
+  const nullable = z.object({ eventId: z.string().nullish().transform((it) => it ?? randomId()) })
+  const defaulted = z.object({ plan: z.string().default("free"), eventId: z.string().default(() => randomId()) })
+
+  it.each<[string, AnySchema, object]>([
+    ["a transform", z.preprocess(camelCase, z.object({ eventId: z.string() })).transform(fill), { event_id: "" }],
+    ["a function that changes its argument", z.preprocess(camelCaseInPlace, nullable), { event_id: null }],
+    ["a function that reads only the given key", z.preprocess((it: any) => ({ eventId: it.event_id }), nullable), {
+      event_id: null
+    }],
+    ["a default", z.preprocess(withoutBlanks, defaulted).transform((it) => ({ ...it, n: 1 })), { eventId: "" }],
+    [
+      "two defaults",
+      z.preprocess(withoutBlanks, defaulted).transform((it) => ({ ...it, n: 1 })),
+      { plan: "", event_id: "" }
+    ]
+  ])("is stored: %s", async (_, schema, value) => {
+    const { error, first, second, text } = await send(schema, value)
+    assert.include(text ?? error, "random-")
+    assert.strictEqual(first, second)
+  })
+
+  it("is named by its place in the input if it can't be stored", async () => {
+    const part = z.preprocess(camelCase, defaulted.transform((data) => ({ data })))
+    const { error } = await send(z.object({ part }).transform((it) => ({ ...it, n: 1 })), { part: {} })
+    assert.include(error, "the default of part.eventId can't be stored")
   })
 })
 
@@ -895,6 +984,49 @@ describe("the schemas of zod behind a function that replaces a value", () => {
       assert.notInclude(text, passwordHash, about)
       assert.strictEqual(first, second, about)
       assert.strictEqual(withoutIds(first!), withoutIds(shown({ part: schema.parse(value) })), about)
+    }
+  }, 600_000)
+})
+
+describe("the schemas of zod between a preprocessor and a transform", () => {
+  it("property: store no key that the transform drops, and give two readers zod's own output", async () => {
+    for (let seed = 1; seed <= Number(process.env.GENERATED_SCHEMAS ?? 200); seed++) {
+      const random = seeded(seed)
+      const prepare = pick(random, [camelCase, camelCaseInPlace, withoutBlanks])
+      const [secret, hidden] = pick<readonly [z.ZodType, unknown]>(random, [
+        [z.string(), passwordHash],
+        [z.object({ token: z.string() }), { token: passwordHash }],
+        [z.array(z.string()), [passwordHash]]
+      ])
+      const [eventId, ...ids] = pick<readonly [z.ZodType, ...Array<unknown>]>(random, [
+        [z.string().optional(), undefined, "", "given"],
+        [z.string().default(randomId), undefined, "", "given"],
+        [z.string().nullish().transform((it) => it ?? randomId()), undefined, null, "given"]
+      ])
+      const object = user.extend({
+        theSecret: pick(random, [secret.optional(), secret.nullish(), secret.default("")]),
+        plan: z.string().default("free"),
+        eventId
+      })
+      const end = ({ theSecret: _secret, ...it }: any) => ({ ...it, eventId: it.eventId || randomId(), n: 1 })
+      const part = pick(random, [
+        z.preprocess(prepare, object).transform(end),
+        z.preprocess(prepare, object.transform(end)),
+        z.any().transform(prepare).pipe(object).transform(end)
+      ])
+      const fields = {
+        ...pick(random, [snakeRow, snakeClean]),
+        [pick(random, ["theSecret", "the_secret"])]: hidden,
+        plan: pick(random, [undefined, "", "pro"]),
+        [pick(random, ["eventId", "event_id"])]: pick(random, ids)
+      }
+      const [schema, value] = random(2) === 0 ? [part, fields] : [z.object({ part }), { part: fields }]
+      const { error, first, second, text } = await send(schema, value)
+      const about = `seed ${seed}: ${shown(value)}: ${text ?? error}`
+      assert.isUndefined(error, about)
+      assert.notInclude(text, passwordHash, about)
+      assert.strictEqual(first, second, about)
+      assert.strictEqual(withoutIds(first!), withoutIds(shown(schema.parse(structuredClone(value)))), about)
     }
   }, 600_000)
 })
