@@ -342,6 +342,20 @@ export const json = <A, I>(
  * to read it back unchanged, so write `z.coerce.date().default(() => new Date())`. With `z.date()` that default can't be
  * stored, and the send fails.
  *
+ * **Rare cases**
+ *
+ * - An id that a transform of an object puts in place of `null` or `""` is stored, if the output shows it in the same declared
+ *   field and the schema reads it back.
+ * - An unread key such as `tax_rate` may be stored if the output has its very value as `taxRate` anyway. That can happen if the
+ *   transform itself supplies that value, or if it is the `catch` of a field that accepts few values, such as an enum.
+ * - A key whose field a transform drops behind a preprocessor is stored all the same, if that field has a default and refuses
+ *   a similar value, as an enum does.
+ * - A preprocessor runs once more for each text, number or boolean that it moves to another name at the top of its value, such
+ *   as `client` to `customerId`. It runs three or four times if it is a field of another schema, or if a `refine` of zod 3
+ *   follows it.
+ * - A received number above 2^53 may be only the nearest one: `z.coerce.bigint()` reads 1741000000456789000 as
+ *   `1741000000456788992n`.
+ *
  * **Memory for invalid messages**
  *
  * The issues that a validation library reports for an invalid message can take a thousand times the memory of that
