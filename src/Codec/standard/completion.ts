@@ -353,8 +353,10 @@ class Walk {
     this.visit(takesAnything(shape.inner) ? anything : shape.inner, place, undefined)
     this.open = outer
     if (!isObjectOrArray(json) && shape.later.length === 0) return
+    // Only its output shows what the schema after a preprocessor adds.
+    const needsRun = output === undefined && halvesOf(shape) !== undefined
     this.steps.push(() =>
-      open.length === 0 && !mayHideDefaults(shape, place, output)
+      open.length === 0 && !needsRun && !mayHideDefaults(shape, place, output)
         ? Effect.void
         : settleTransform(shape, place, draft.changes === changes ? output : undefined, open, outer, draft)
     )

@@ -17,7 +17,17 @@ import { candidatesOf, isRequired, refusesAbsence } from "./memberChoice.ts"
 import { isOnlyRespelled } from "./openKeys.ts"
 import { hasTwin, lettersOf, spellingOf } from "./paths.ts"
 import { hasDefault, looseDefaultsOf } from "./probes.ts"
-import { isClosed, narrowed, type ObjectShape, partOf, type Shape, shapesIn, type UnionShape, viewOf } from "./shape.ts"
+import {
+  coreOf,
+  isClosed,
+  narrowed,
+  type ObjectShape,
+  partOf,
+  type Shape,
+  shapesIn,
+  type UnionShape,
+  viewOf
+} from "./shape.ts"
 
 const hasDefaults = memoize((shape: Shape): boolean => {
   const { isComplete, names } = shapesIn(shape)
@@ -234,6 +244,41 @@ const suitsEnd = (shape: Shape | undefined, json: unknown, end: unknown): boolea
   return true
 }
 
+/** Keeps the parts of `made` that the JSON has given, since the last functions may change them. An instance stays itself. */
+const snapshotOf = (made: unknown, json: unknown): unknown => {
+  if (Array.isArray(made) && Array.isArray(json)) return made.map((it, i) => snapshotOf(it, json[i]))
+  if (!isPlain(made) || !isPlain(json)) return made
+  const copy = { ...made }
+  for (const key in json) {
+    const name = typeof json[key] === "object" ? spellingOf(key, Object.keys(made)) : undefined
+    if (name !== undefined) setOwn(copy, name, snapshotOf(made[name], json[key]))
+  }
+  return copy
+}
+
+/**
+ * A field in the end result, perhaps under a new key: within an envelope, or renamed. Only a text or an object is recognized under
+ * another name, because a number or a boolean is too often equal by chance.
+ */
+const fieldIn = (end: unknown, made: unknown, name: string): unknown => {
+  const own = partAt(end, name)
+  if (own !== undefined || !isObjectOrArray(end)) return own
+  const before = partAt(made, name)
+  const isDistinct = before !== "" && (typeof before === "string" || isObjectOrArray(before))
+  for (const key in end) {
+    if (partAt(made, key) !== undefined) continue
+    const part = partAt(end, key)
+    if (isDistinct && likenessOf(before, part) === "same") return part
+    if (partAt(part, name) !== undefined) return partAt(part, name)
+  }
+  return undefined
+}
+
+/** The fields that may be absent, or may hold keys that may be. */
+const omissibleIn = memoize(({ fields }: ObjectShape) =>
+  [...fields].filter(([, it]) => !isRequired(it) || coreOf(it).kind !== "scalar")
+)
+
 /** Whether the end result shows each given field that could be left out. `made` is what the last functions got. */
 const showsGiven = (shape: Shape | undefined, json: unknown, made: unknown, end: unknown): boolean => {
   if (shape === undefined || !isObjectOrArray(json)) return true
@@ -242,16 +287,16 @@ const showsGiven = (shape: Shape | undefined, json: unknown, made: unknown, end:
     return json.every((it, i) => showsGiven(partOf(view, i), it, partAt(made, i), partAt(end, i)))
   }
   if (view.kind !== "object") return true
-  for (const key in json) {
-    const name = nameOf(view, key)
-    if (name === undefined) continue
-    const [field, part] = [view.fields.get(name)!, (json as PlainObject)[key]]
-    if (!isObjectOrArray(part) && isRequired(field)) continue
-    const [before, after] = [partAt(made, name), partAt(end, name)]
-    // If the functions have passed on the very object, they may have changed it.
+  for (const [name, field] of omissibleIn(view)) {
+    const [before, after] = [partAt(made, name), fieldIn(end, made, name)]
+    const isSame = before !== undefined && after === before
+    if (isSame && typeof before !== "object") continue
+    const key = Object.hasOwn(json, name) ? name : spellingOf(name, Object.keys(json))
+    if (key === undefined) continue
+    const part = partAt(json, key)
     const isShown = isObjectOrArray(part)
       ? (isRequired(field) || isObjectOrArray(after)) && showsGiven(field, part, before, after)
-      : hasJson(after, part) || (after !== undefined && after === before && end !== made)
+      : isSame || isRequired(field)
     if (!isShown) return false
   }
   return true
@@ -323,13 +368,14 @@ export const completeAtOnce = (
     const moves: Array<Move> = []
     return Effect.flatMapEager(completed(halves, json, reading, moves), (stored) => {
       if (finish.length === 0) return Effect.succeed({ value: reading.value, stored })
+      const made = snapshotOf(reading.value, json)
       // These functions run last, because they may change their argument.
       return Effect.mapEager(runStages(finish, reading.value), (end) =>
         end.problem === undefined
           ? {
             value: end.value,
             stored: suitsEnd(shape, stored, end.value) ? stored : undefined,
-            mayHoldUnused: !showsGiven(shape, json, reading.value, end.value) ||
+            mayHoldUnused: !showsGiven(shape, json, made, end.value) ||
               !moves.every((it) => showsMoved(it, json as PlainObject, end.value))
           }
           : undefined)

@@ -413,6 +413,24 @@ describe("a transform after a preprocessor", () => {
     })
   })
 
+  const noted = user.extend({ note: z.string().optional() })
+
+  it.each<[string, (it: any) => unknown]>([
+    ["renames", ({ note, ...it }) => ({ ...it, text: note })],
+    ["wraps", (data) => ({ data })]
+  ])("costs no further run if it %s an optional field", async (_, end) => {
+    const rename = vi.fn(camelCase)
+    await Effect.runPromise(
+      Codec.standard(z.preprocess(rename, noted).transform(end)).encode({ ...snakeRow, note: "a" })
+    )
+    assert.lengthOf(rename.mock.calls, 2)
+  })
+
+  it("keeps a key out of the message by overwriting its field in place", async () => {
+    const schema = z.preprocess(camelCase, noted).transform((it) => ({ ...Object.assign(it, { note: "hidden" }) }))
+    assert.notInclude((await send(schema, { ...snakeClean, note: passwordHash })).text, passwordHash)
+  })
+
   it("gets a declared expiry that makes no difference yet", async () => {
     const schema = z.preprocess(camelCase, z.object({ expiry: z.coerce.date().optional() }))
       .transform(({ expiry }) => ({ isExpired: expiry !== undefined && expiry < new Date() }))
@@ -453,6 +471,11 @@ describe("an id that takes the place of null or an empty text", () => {
     const { error, first, second, text } = await send(schema, value)
     assert.include(text ?? error, "random-")
     assert.strictEqual(first, second)
+  })
+
+  it("is stored behind a transform although the value has no key", async () => {
+    const { text } = await send(z.preprocess(camelCase, nullable.loose()).transform((it) => new Decimal(it)), {})
+    assert.include(text, "random-")
   })
 
   it("is named by its place in the input if it can't be stored", async () => {
