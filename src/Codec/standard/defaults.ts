@@ -13,7 +13,7 @@ import { type Draft, type Place, refuse, type Step } from "./draft.ts"
 import { isPlain, jsonOf, tagOf, writtenOf } from "./json.ts"
 import { isOnlyRespelled } from "./openKeys.ts"
 import { outlineOf } from "./outline.ts"
-import { fieldPath, type Keys, spellingOf, valueAt } from "./paths.ts"
+import { fieldPath, type Keys, lettersOf, spellingOf, valueAt } from "./paths.ts"
 import { hasStoppedVarying, mapLeaves, probe, wrongValue } from "./probes.ts"
 import {
   type AnySchema,
@@ -233,6 +233,10 @@ const hasKey = (value: unknown, name: string, seen = new Set<unknown>()): boolea
   return hasField(value, name) || Object.values(value).some((it) => hasKey(it, name, seen))
 }
 
+/** Whether a part of the output lies in a field that a later transform is known to drop, so that its default may vary. */
+const isDropped = ({ json }: Place, [name]: Keys, { unused }: Draft): boolean =>
+  unused.some(({ holder, key }) => holder === json && lettersOf(String(key)) === lettersOf(String(name)))
+
 const day = 86_400_000
 
 const withEarlierTimes = (json: unknown): unknown =>
@@ -252,7 +256,9 @@ const checkTimes = (shape: TransformShape, place: Place, additions: ReadonlyArra
     timesIn(value, at).find(({ keys }) => keys.some((key) => hidden.includes(key as string)))
   const stored = hidden.length === 0
     ? []
-    : additions.filter((it) => it.place.json != null && defaultTimeIn(it.value, it.keys) !== undefined)
+    : additions.filter((it) =>
+      it.place.json != null && !isDropped(place, it.keys, draft) && defaultTimeIn(it.value, it.keys) !== undefined
+    )
   if (stored.length === 0) return Effect.void
   // Every time in the JSON is changed, because the transform may have taken this one from a key of another name.
   return Effect.flatMapEager(probe(shape, place, [place], withEarlierTimes, draft), (earlier) => {
@@ -334,10 +340,12 @@ const checkHidden = Effect.fnUntracedEager(
     const first = rest.length > 0 || draft.changes > 0 ? yield* read(shape.schema, place.json) : { value: output }
     if (again.problem !== undefined || !("value" in first)) return
     const given = new Set(timesIn(place.json).map((it) => it.time))
-    const varying = [
+    const all = [
       ...differencesOf(first.value, again.value),
       ...timesIn(first.value).filter((it) => !given.has(it.time))
     ]
+    const varying = all.filter(({ keys }) => !isDropped(place, keys, draft))
+    if (all.length > 0 && varying.length === 0) return
     const hidden = hiddenIn(shape)
     const pathTo = (keys: Keys) => fieldPath(draft.schema, [...place.keys, ...keys])
     const named = varying.find(({ keys }) => keys.some((key) => hidden.includes(key as string)))

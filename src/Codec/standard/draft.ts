@@ -39,6 +39,8 @@ export class Draft {
   changes = 0
   /** Whether a change was made that no trial has checked in its surroundings. */
   isUnchecked = false
+  /** The keys that were removed because the final output doesn't depend on them. */
+  readonly unused: Array<Place> = []
 
   constructor(json: unknown, schema: object, doubts: Doubts) {
     this.root = new Place({ json }, "json")

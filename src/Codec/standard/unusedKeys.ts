@@ -99,7 +99,9 @@ const removeIfUnused = Effect.fnUntracedEager(function*(site: Site, keys: Readon
   }
   const isShownUnused = ({ json }: Place) => other.problem === undefined && !hasJson(similarTo(json), json)
   if (!places.every((it) => isShownUnused(it) || spells(shape, it, (field) => !hasDefault(field)))) return false
-  return (yield* trial(site, keys)) === "same"
+  if ((yield* trial(site, keys)) !== "same") return false
+  for (const it of places) draft.unused.push(it)
+  return true
 })
 
 /** Gives the output for the JSON at `top`, which the removal leaves the same. It is `known`, unless that is undefined. */

@@ -431,6 +431,12 @@ describe("a transform after a preprocessor", () => {
     assert.notInclude((await send(schema, { ...snakeClean, note: passwordHash })).text, passwordHash)
   })
 
+  it("may drop a field whose default varies and can't be stored", async () => {
+    const object = z.object({ passwordHash: z.string().default(() => randomId()) })
+    const schema = z.preprocess((it: any) => ({ passwordHash: it.password_hash }), object).transform(drop)
+    assert.deepInclude(await send(schema, snakeRow), { text: "{}" })
+  })
+
   it("gets a declared expiry that makes no difference yet", async () => {
     const schema = z.preprocess(camelCase, z.object({ expiry: z.coerce.date().optional() }))
       .transform(({ expiry }) => ({ isExpired: expiry !== undefined && expiry < new Date() }))
