@@ -340,6 +340,17 @@ exception("a call beside a peer's copy", "overlap", {
   "without a rewind": { happenings: [] }
 })
 
+exception("a call beside a message whose copy has overtaken it", "overlap", {
+  type: "keyShared",
+  durable: false,
+  calls: [call(2000, 0, { to: 4000 }), call(2100, 0, onPeer), call(2500, 1, onPeer)],
+  happenings: [["cut", 5]]
+}, {
+  "on a durable subscription": { durable: true },
+  "without that copy": { calls: [call(2000, 0, { to: 4000 }), call(2500, 1, onPeer)] },
+  "without a rewind": { happenings: [] }
+})
+
 /** Each group starts after the ack timeout of the one before it, and all of them still run when the last one starts. */
 const overrunning = (...groups: ReadonlyArray<ReadonlyArray<number>>) =>
   groups.map((places, i) => call(1200 * i, places, { count: i, to: 9000 + i, outcome: "late" }))

@@ -152,7 +152,13 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
     for (const other of running) {
       const [{ send, start, worker }] = other
       if (late.includes(other) && isRetryBeside(other)) continue
-      const isOfRewind = isRewound(start.millis, first.start.millis) || [...call, ...other].some(isCopy)
+      // Of two copies, the one that started first may be the one that runs on.
+      const isOutrun = ({ send }: Attempt) =>
+        attempts.some((it) =>
+          it.send === send && it.worker === first.worker && it.start.tick < first.start.tick && isCopy(it)
+        )
+      const isOfRewind = isRewound(start.millis, first.start.millis) || [...call, ...other].some(isCopy) ||
+        other.some(isOutrun)
       if (worker === first.worker || !isOfRewind) {
         yield `overlap: ${call.at(-1)!.send.name} starts while ${send.name} runs on ${worker}`
       }
