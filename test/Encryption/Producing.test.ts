@@ -162,6 +162,23 @@ describe("encryption in a producer", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
+  it.effect.each([{}, { mixKeys: true }])(
+    "a message with a key has an entry of its own, with batching %j",
+    (batching) =>
+      Effect.gen(function*() {
+        const { broker, producer } = yield* start()
+        const it = yield* producer({ topic: bytesTopic, encryption: both, batching: { ...batching, maxDelay: 0 } })
+        const sent = [undefined, undefined, "a", "a", "b", undefined, undefined]
+        yield* it.sendAll(sent.map((_, i) => noise(10 + i)), (_, i) => ({ key: sent[i] }))
+        yield* Effect.forEach(["a", "a"], (key) => it.send(noise(5), { key }), { concurrency: 2 })
+        const shapeOf = ({ numMessagesInBatch, partitionKey }: MessageMetadata) => partitionKey || numMessagesInBatch
+        const entries = broker.entries(topic).map(({ metadata }) => metadata)
+        assert.deepStrictEqual(entries.map(shapeOf), [2, "a", "a", "b", 2, "a", "a"])
+        assert.lengthOf(entries.filter((metadata) => Object.hasOwn(metadata, "numMessagesInBatch")), 2)
+        assert.deepStrictEqual(decrypted(broker).map(({ length }) => length), [10, 11, 12, 13, 14, 15, 16, 5, 5])
+      })
+  )
+
   it.effect("a broker with a smaller limit gets re-split, re-encrypted chunks, and no IV repeats", () =>
     Effect.gen(function*() {
       const { big, move, next, producer } = yield* takeover(100_000, 3000)
