@@ -72,7 +72,7 @@ const suspectsAt = (whole: Shape, shape: Shape | undefined, place: Place, output
 
 /**
  * Another value that the same checks probably accept. A time moves into the past, which shows an expiry that makes no difference
- * yet.
+ * yet. It reads the real time, because the schema's own code does, and knows no `Clock`.
  */
 const similarTo = (json: unknown): unknown => {
   if (Array.isArray(json)) return json.map(similarTo)

@@ -86,6 +86,7 @@ export class OwnConnection implements DirectConnection {
     this.foreign = foreign
   }
 
+  /** A row is untyped, because only the statement's author knows its columns. */
   #run<A>(text: string, values: ReadonlyArray<unknown>, read: (row: any) => A): Effect.Effect<Array<A>, SqlError> {
     // After a ROLLBACK the late writes of a failed handler would commit. Its `Loan` destroys the connection instead.
     if (text === endings.rollback) return Effect.succeed([])
