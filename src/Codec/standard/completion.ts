@@ -9,13 +9,14 @@ import { isObjectOrArray } from "effect/Predicate"
 import type { EncodeError } from "../../PulsarError.ts"
 import type { Doubts } from "../doubts.ts"
 import { memoize } from "../effectSchema/members.ts"
-import { ownField, type PlainObject } from "../plainData.ts"
+import type { PlainObject } from "../plainData.ts"
 import { mayHideDefaults, storeDefault, storeFallback, storeHidden, storeResult } from "./defaults.ts"
 import { Draft, type Place, refuse, type Step } from "./draft.ts"
 import { halvesOf } from "./halves.ts"
 import { copyJson, hasJson, isPlain, type Written } from "./json.ts"
 import { candidatesOf, checkRivals, firstFit } from "./memberChoice.ts"
 import { addKeysOf, invalid, isOnlyRespelled, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
+import { partAt } from "./paths.ts"
 import { completeAtOnce, type Completed, outputAsInput } from "./preprocessing.ts"
 import { holdsResemblance, looseDefaultsOf } from "./probes.ts"
 import {
@@ -242,8 +243,6 @@ class Walk {
   private parts(shape: ObjectShape | ListShape, place: Place, output: unknown): void {
     const { draft, open } = this
     const json = place.json as PlainObject
-    const outputAt = (outer: unknown, key: string | number) =>
-      isObjectOrArray(outer) ? ownField(outer as PlainObject, key as string) : undefined
     const isClosed = this.isTrimmed && shape.kind === "object" && shape.rest === undefined
     if (this.isTrimmed && (open === undefined ? isQuiet : isQuietInTransform)(shape)) return
     for (const key of isClosed ? busyFieldsOf(shape) : Array.isArray(json) ? json.keys() : Object.keys(json)) {
@@ -253,17 +252,17 @@ class Walk {
         if (Array.isArray(json)) json.length = key as number
         draft.set(place.at(key), undefined)
       } else if (shape.kind === "object" && part === shape.rest && !shape.fields.has(key as string)) {
-        this.undeclared(shape, part, place.at(key), outputAt(output, key))
+        this.undeclared(shape, part, place.at(key), partAt(output, key))
       } else if (typeof json[key] === "object" || mattersForScalars(part)) {
-        if (open !== undefined || !needsNothing(part, json[key], outputAt(output, key))) {
-          this.visit(part, place.at(key), outputAt(output, key))
+        if (open !== undefined || !needsNothing(part, json[key], partAt(output, key))) {
+          this.visit(part, place.at(key), partAt(output, key))
         }
       }
     }
     for (const [key, part] of fillableOf(shape)) {
       if (Object.hasOwn(json, key)) continue
       const fill = (walk: Walk, outer: unknown) => {
-        const made = outputAt(outer, key)
+        const made = partAt(outer, key)
         // An item can't follow a gap.
         const hasPlace = !Array.isArray(json) || json.length === key
         if (hasPlace && (made !== undefined || fillingOf(part) === "yes")) walk.absent(part, place.at(key), made)

@@ -1,26 +1,13 @@
 /** Finds the member of a Standard Schema's union that takes a value. */
 import * as Effect from "effect/Effect"
-import * as Exit from "effect/Exit"
 import { memoize } from "../effectSchema/members.ts"
+import { refusesAbsence } from "./absence.ts"
 import { readerOf } from "./defaults.ts"
 import { likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse } from "./draft.ts"
 import { isPlain } from "./json.ts"
 import type { Shape } from "./shape.ts"
-import { read, type Verdict } from "./validation.ts"
-
-export const refusesAbsence = ({ kind, schema }: Shape): boolean => {
-  if (schema === undefined || (kind !== "scalar" && kind !== "object" && kind !== "list")) return false
-  const verdict = read(schema, undefined)
-  return Exit.isExit(verdict) && Exit.isSuccess(verdict) && (verdict.value as Verdict<unknown>).problem !== undefined
-}
-
-/** Whether a field is known to be refused if it is absent. */
-export const isRequired = memoize((shape: Shape): boolean => {
-  if (shape.kind === "wrapper") return !shape.isOptional && isRequired(shape.inner)
-  if (shape.kind === "transform") return isRequired(shape.inner)
-  return "members" in shape ? shape.members.every(isRequired) : refusesAbsence(shape)
-})
+import { read } from "./validation.ts"
 
 const requiredOf = memoize((shape: Shape): ReadonlyArray<string> =>
   shape.kind === "object" ? [...shape.fields].flatMap(([name, it]) => refusesAbsence(it) ? [name] : []) : []

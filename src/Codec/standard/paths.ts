@@ -1,15 +1,24 @@
-/** Shows a path in an error. The key of a record is data, and so is an unknown key, so only declared names are shown. */
+/**
+ * Finds a part of a value by its keys, and shows such a path in an error. The key of a record is data, and so is an unknown key, so only
+ * declared names are shown.
+ */
+import { isObjectOrArray } from "effect/Predicate"
 import { BoundedMap } from "../../internal/boundedMap.ts"
+import { ownField, type PlainObject } from "../plainData.ts"
 import { outlineOf } from "./outline.ts"
 
 export type Keys = ReadonlyArray<string | number>
 
 const maxKeys = 24
 
-const partOf = (value: unknown, key: unknown): unknown =>
-  typeof value === "object" && value !== null ? Object.getOwnPropertyDescriptor(value, String(key))?.value : undefined
+export const partAt = (holder: unknown, key: string | number): unknown =>
+  isObjectOrArray(holder) ? ownField(holder as PlainObject, key as string) : undefined
 
-export const valueAt = (root: unknown, keys: ReadonlyArray<unknown>): unknown => keys.reduce(partOf, root)
+const storedAt = (holder: unknown, key: unknown): unknown =>
+  isObjectOrArray(holder) ? Object.getOwnPropertyDescriptor(holder, String(key))?.value : undefined
+
+/** Unlike `partAt`, it calls no getter, which may throw. */
+export const valueAt = (root: unknown, keys: ReadonlyArray<unknown>): unknown => keys.reduce(storedAt, root)
 
 /** Each send asks for the same few keys. Those of a record have no bound, in number or in length. */
 const knownLetters = new BoundedMap<string, string>(2000)
