@@ -26,6 +26,9 @@ export const layout: Layout = {
   keys: ["PRIMARY KEY (topic, id)"]
 }
 
+/** Makes the compiler ask for each option of a send, so that a row can't leave out a new one. */
+type EachOption = Record<Exclude<keyof EncodedMessage["options"], "deliverAfter" | "sequenceId">, unknown>
+
 export type Row = {
   readonly format: number
   readonly options: string
@@ -54,16 +57,18 @@ export const storedSchemaOf = (schema: SchemaInfo | undefined): Row["schema"] =>
 export const rowOf = (message: EncodedMessage, schema = storedSchemaOf(message.schema)): Row => {
   const { deliverAt, eventTime, key, nullKey, orderingKey, properties, replicateTo } = message.options
   const isBinary = key instanceof Uint8Array
-  const options = JSON.stringify({
-    key: isBinary ? undefined : key,
-    keyBytes: isBinary ? toBase64(key) : undefined,
-    orderingKey: orderingKey && toBase64(orderingKey),
-    nullKey,
-    properties,
-    eventTime,
-    deliverAt,
-    replicateTo
-  })
+  const options = JSON.stringify(
+    {
+      key: isBinary ? undefined : key,
+      keyBytes: isBinary ? toBase64(key) : undefined,
+      orderingKey: orderingKey && toBase64(orderingKey),
+      nullKey,
+      properties,
+      eventTime,
+      deliverAt,
+      replicateTo
+    } satisfies EachOption & { keyBytes: unknown }
+  )
   return { format, options, schema, payload: message.payload }
 }
 
@@ -101,7 +106,7 @@ export const messagesOf = (rows: ReadonlyArray<Row>): Result.Result<ReadonlyArra
             eventTime: stored.eventTime,
             deliverAt: stored.deliverAt,
             replicateTo: stored.replicateTo
-          }
+          } satisfies EachOption
         }
       }),
     catch: (cause) => new Error(`the row is damaged: ${cause}`)
