@@ -22,6 +22,7 @@ import * as PubSub from "effect/PubSub"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { callUserCode } from "./internal/callUserCode.ts"
+import { directSync } from "./internal/directForms.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
 /**
@@ -256,7 +257,7 @@ export class Board extends Inspectable.Class implements Connection {
     PubSub.publishUnsafe(pubsub, this.current)
   }
 
-  readonly state: Effect.Effect<ConnectionState> = Effect.sync(() => this.current)
+  readonly state: Effect.Effect<ConnectionState> = directSync(() => this.current)
 
   get changes(): Stream.Stream<ConnectionState> {
     const states = Stream.suspend(() => {

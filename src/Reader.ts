@@ -5,7 +5,6 @@
  * A reader has no acknowledgements, and a reconnect to the same cluster repeats no message. If your application must
  * not lose a message when it stops while processing it, use a consumer, or store the position yourself.
  */
-import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
 import type * as Config from "effect/Config"
 import type * as Context from "effect/Context"
@@ -382,12 +381,7 @@ const open = Effect.fnUntraced(function*<A>(
     topic,
     subscription,
     connection,
-    readNext: Effect.catchIf(taking.next(admitDecoded), Cause.isDone, () =>
-      Effect.fail(PulsarError.make(
-        "read",
-        new PulsarError.TopicTerminatedError({ message: "the topic is terminated and read to its end" }),
-        topic
-      ))),
+    readNext: taking.readNext(admitDecoded, topic),
     hasNext: end.hasNext,
     messages: stream(admitDecoded, false),
     messagesToEnd: stream(admitDecoded, true),

@@ -23,7 +23,7 @@ import * as PulsarError from "./PulsarError.ts"
 import * as Reader from "./Reader.ts"
 import { Follower } from "./TableView/follower.ts"
 import { deferringRefusals, type Value } from "./TableView/refusedKeys.ts"
-import { type Change as TableChange, Table, tables } from "./TableView/table.ts"
+import { type Change as TableChange, Table } from "./TableView/table.ts"
 import { Signs, ViewPosition } from "./TableView/viewPosition.ts"
 import type { Readable } from "./Topic.ts"
 import * as TopicName from "./TopicName.ts"
@@ -169,17 +169,15 @@ export const make = Effect.fnUntraced(function*<A>(
   // This finalizer runs before the follower is interrupted, so that a pending refresh fails.
   const closed = new PulsarError.AlreadyClosedError({ message: "the table view is closed" })
   yield* Effect.addFinalizer(() => Effect.sync(() => table.close(PulsarError.make("read", closed, topic))))
-  const view = withInspection<TableView<A>>({
+  return withInspection<TableView<A>>({
     topic,
     connection,
-    get: (key) => table.read((values) => values.get(key)),
+    get: table.lookUp,
     entries: table.entries,
     size: table.read((values) => values.size),
     changes: table.changes,
     refresh: follower.refresh
   }, () => ({ _id: "TableView", topic, size: table.size, connection }))
-  tables.set(view, table)
-  return view
 })
 
 /**

@@ -14,6 +14,7 @@ import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import { type Part, partOf } from "../Client/parts.ts"
 import * as Supervisor from "../Client/sessions/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
+import { directSync, withDirectForm } from "../internal/directForms.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import { isEnd } from "../MessageId/entryOrder.ts"
@@ -28,7 +29,7 @@ import { Activity } from "./activeState.ts"
 import type { Consumer } from "./consumer.ts"
 import { LetterWriter, openLetterWriter } from "./deadLetter/writer.ts"
 import { asByteStream, decoderOf } from "./delivery/decoder.ts"
-import { directReceives, MessageDelivery, type Taking } from "./delivery/delivery.ts"
+import { MessageDelivery, type Taking } from "./delivery/delivery.ts"
 import { gather, limitsOf } from "./delivery/gather.ts"
 import { messageStreams } from "./delivery/messageStream.ts"
 import { PoisonMessages } from "./delivery/poisonMessages.ts"
@@ -48,7 +49,7 @@ import type { Segments } from "./segments/segments.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
 import { find, Sessions } from "./sessions.ts"
 import { type Checked, settingsOf } from "./settings.ts"
-import { directAcks, Settlement } from "./settlement.ts"
+import { Settlement } from "./settlement.ts"
 import { type Supply, supplyOf } from "./supply.ts"
 import * as Topics from "./topics.ts"
 import { makeUnsubscribe, type Unsubscribe } from "./unsubscribe.ts"
@@ -240,20 +241,23 @@ export const open = Effect.fnUntraced(function*<A>(
     { ...settings, topic, type: options.type, hasSeveral, isOfRetry },
     { sessions, scalable, letters, client: internals, runs, traps }
   )
-  directAcks.set(settlement.ack, settlement.ackNow)
   const poison = new PoisonMessages({ clock, runFork, ackTimeoutOf: settings.ackTimeoutOf })
   const streamOf = messageStreams(messageDelivery, { letters, maxMessagesPerPull, poison, queue, sessions })
   const failAtEnd = <B>(operation: string, taking: Taking<B>) =>
     Effect.catchIf(taking, Cause.isDone, () => Effect.fail(terminatedError(operation, topic)))
+  const receive = failAtEnd("receive", messageDelivery.receive)
   const consumer = withInspection<Consumer<A>>({
     topic,
     subscription: options.subscription,
     connection: board,
     active: activity.changes,
-    activeState: Effect.sync(() => activity.state),
+    activeState: directSync(() => activity.state),
     messages: streamOf(messageDelivery.deliverWhole),
     deliveries: streamOf(messageDelivery.deliverEverything),
-    receive: failAtEnd("receive", messageDelivery.receive),
+    receive: withDirectForm(receive, () => {
+      const message = messageDelivery.receiveNow()
+      return message === undefined ? receive : Effect.succeed(message)
+    }),
     receiveBatch: (batchOptions) =>
       Effect.flatMap(
         O.check(receiveBatchRules, batchOptions, { operation: "receiveBatch", topic }),
@@ -283,7 +287,6 @@ export const open = Effect.fnUntraced(function*<A>(
       topic
     )
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
-  directReceives.set(consumer.receive, messageDelivery.receiveNow)
   const segments = Array.from(scalable, (one) => one.segments)
   return {
     consumer,
@@ -325,20 +328,20 @@ const sessionCallsOf = (
       for (const session of sessions.all) session.settling.redeliverAll(true)
     })
   }),
-  pause: Effect.sync(() => {
+  pause: directSync(() => {
     letters?.pauses.onPause()
     holds.setPaused(true)
     sessions.pause()
   }),
-  resume: Effect.sync(() => {
+  resume: directSync(() => {
     letters?.pauses.onResume()
     holds.setPaused(false)
     sessions.resume()
   }),
-  heldKeys: Effect.sync(() => holds.heldKeys()),
-  queuedBytes: Effect.sync(() => sessions.all.reduce((sum, session) => sum + session.permits.queuedBytes, 0)),
+  heldKeys: directSync(() => holds.heldKeys()),
+  queuedBytes: directSync(() => sessions.all.reduce((sum, session) => sum + session.permits.queuedBytes, 0)),
   permits: Effect.suspend(() => Effect.forEach(sessions.all, ({ flow }) => flow.permits.account)),
-  flushAcks: Effect.sync(() => {
+  flushAcks: directSync(() => {
     for (const session of sessions.all) session.settling.flushAcks()
   }),
   unsubscribe: unsubscribe(false),

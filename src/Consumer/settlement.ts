@@ -7,6 +7,7 @@
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import { shownNameOf } from "../Client/parts.ts"
+import { withDirectForm } from "../internal/directForms.ts"
 import { recordOf } from "../internal/properties.ts"
 import type { Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
@@ -49,9 +50,6 @@ type Settled = Effect.Effect<void, PulsarError.PulsarError>
 /** The argument of `ack` and `nack`: a message, an id, or an id with its topic. */
 type Named = Envelope | TopicMessageId | MessageId.MessageId
 
-/** The `ackNow` of each consumer's `ack`, for the promises API. */
-export const directAcks = new WeakMap<Settlement["ack"], Settlement["ackNow"]>()
-
 export class Settlement {
   private readonly settings: Settings
   private readonly deps: Deps
@@ -59,6 +57,10 @@ export class Settlement {
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
     this.deps = deps
+    withDirectForm(this.ack, this.ackNow)
+    withDirectForm(this.ackAll, this.ackOutside)
+    withDirectForm(this.ackCumulative, this.ackCumulativeNow)
+    withDirectForm(this.nack, this.nackNow)
   }
 
   readonly ackAll = (messages: Iterable<Named>): Settled =>
@@ -82,7 +84,7 @@ export class Settlement {
     )
 
   /** An `ack` outside a transaction. It acknowledges an own message at once, and returns what is left to do. */
-  readonly ackNow = (message: Named): Settled => {
+  private readonly ackNow = (message: Named): Settled => {
     const { sessions } = this.deps
     if (
       sessions.isClosed || !isMessage(message) || !sessions.has(message.received.session) ||
@@ -95,21 +97,30 @@ export class Settlement {
   }
 
   readonly ackCumulative = (message: Named): Settled =>
-    Effect.withFiber((fiber) => {
-      const unfit = fiber.getRef(CurrentTransaction) === undefined
-        ? this.unfitForCumulative(message)
-        : "brokers don't keep cumulative acknowledgements apart in transactions; use ackAll"
-      if (unfit !== undefined) return this.notAllowed("ackCumulative", unfit)
-      return this.settle(
-        "ackCumulative",
-        [message],
-        ({ batchIndex, received }) => received.ackCumulative(batchIndex),
-        (session, id) => session.settling.acknowledgeUpToId(id),
-        () => undefined
-      )
-    })
+    Effect.withFiber((fiber) =>
+      fiber.getRef(CurrentTransaction) === undefined
+        ? this.ackCumulativeNow(message)
+        : this.notAllowed(
+          "ackCumulative",
+          "brokers don't keep cumulative acknowledgements apart in transactions; use ackAll"
+        )
+    )
 
-  readonly nack = (message: Named): Settled =>
+  private readonly ackCumulativeNow = (message: Named): Settled => {
+    const unfit = this.unfitForCumulative(message)
+    if (unfit !== undefined) return this.notAllowed("ackCumulative", unfit)
+    return this.settle(
+      "ackCumulative",
+      [message],
+      ({ batchIndex, received }) => received.ackCumulative(batchIndex),
+      (session, id) => session.settling.acknowledgeUpToId(id),
+      () => undefined
+    )
+  }
+
+  readonly nack = (message: Named): Settled => Effect.suspend(() => this.nackNow(message))
+
+  private readonly nackNow = (message: Named): Settled =>
     this.settle(
       "nack",
       [message],
@@ -234,38 +245,36 @@ export class Settlement {
     byId: (session: ConsumerSession, id: MessageId.MessageId) => AckWait | undefined | void,
     unfit: (session: ConsumerSession, id: MessageId.MessageId) => string | undefined
   ): Settled {
-    return Effect.suspend(() => {
-      if (this.deps.sessions.isClosed) return Effect.fail(closedError(operation, this.settings.topic))
-      const all = Array.from(messages).filter((named) => isMessage(named) || !this.isPast(named))
-      const sessions: Array<ConsumerSession> = []
-      for (const named of all) {
-        const session = this.sessionOf(named)
-        if (typeof session === "string") return this.notAllowed(operation, session)
-        // The message is from before a cluster switch. A nack succeeds without effect, because the old cluster redelivers the
-        // message anyway. An acknowledgement fails.
-        if (isForeign(session, named)) {
-          return operation === "nack"
-            ? Effect.void
-            : this.notAllowed(operation, ofAnotherCluster)
-        }
-        const wrong = isMessage(named) ? undefined : unfit(session, idOf(named))
-        if (wrong !== undefined) return this.notAllowed(operation, wrong)
-        sessions.push(session)
+    if (this.deps.sessions.isClosed) return Effect.fail(closedError(operation, this.settings.topic))
+    const all = Array.from(messages).filter((named) => isMessage(named) || !this.isPast(named))
+    const sessions: Array<ConsumerSession> = []
+    for (const named of all) {
+      const session = this.sessionOf(named)
+      if (typeof session === "string") return this.notAllowed(operation, session)
+      // The message is from before a cluster switch. A nack succeeds without effect, because the old cluster redelivers the
+      // message anyway. An acknowledgement fails.
+      if (isForeign(session, named)) {
+        return operation === "nack"
+          ? Effect.void
+          : this.notAllowed(operation, ofAnotherCluster)
       }
-      const receipts = new Set<AckWait>()
-      const note = (receipt: AckWait | undefined | void) => receipt && receipts.add(receipt)
-      for (let i = 0; i < all.length; i++) {
-        const named = all[i]
-        if (isMessage(named)) {
-          note(byMessage(named))
-          continue
-        }
-        const found = this.messagesOf(sessions[i], idOf(named))
-        if (found.length === 0) note(byId(sessions[i], idOf(named)))
-        for (const message of found) note(byMessage(message))
+      const wrong = isMessage(named) ? undefined : unfit(session, idOf(named))
+      if (wrong !== undefined) return this.notAllowed(operation, wrong)
+      sessions.push(session)
+    }
+    const receipts = new Set<AckWait>()
+    const note = (receipt: AckWait | undefined | void) => receipt && receipts.add(receipt)
+    for (let i = 0; i < all.length; i++) {
+      const named = all[i]
+      if (isMessage(named)) {
+        note(byMessage(named))
+        continue
       }
-      return receipts.size === 0 ? Effect.void : Effect.forEach(receipts, (receipt) => receipt.await, { discard: true })
-    })
+      const found = this.messagesOf(sessions[i], idOf(named))
+      if (found.length === 0) note(byId(sessions[i], idOf(named)))
+      for (const message of found) note(byMessage(message))
+    }
+    return receipts.size === 0 ? Effect.void : Effect.forEach(receipts, (receipt) => receipt.await, { discard: true })
   }
 
   private isPast(named: TopicMessageId | MessageId.MessageId): boolean {

@@ -7,6 +7,8 @@ import type { Why } from "./messages/whyReturned.ts"
 
 /** `MessageDelivery` describes `most` and `take`. */
 export interface Supply<A> extends Pick<MessageDelivery<A>, "most" | "take"> {
+  /** Takes the next message outside a fiber. Undefined if that may have to wait, so that only `take` can do it. */
+  takeNow(): Delivery<A> | undefined
   giveBack(messages: ReadonlyArray<Delivery<A>>, why: Why): void
   isEmpty(): boolean
   /** Whether the topic has ended, or the consumer has failed. Queued messages still come first. */
@@ -20,6 +22,7 @@ export interface Supply<A> extends Pick<MessageDelivery<A>, "most" | "take"> {
 export const supplyOf = <A>(messageDelivery: MessageDelivery<A>, queue: MessageQueue): Supply<A> => ({
   most: messageDelivery.most,
   take: (max, keep, options) => messageDelivery.take(max, keep, options),
+  takeNow: () => messageDelivery.needsFiber ? undefined : messageDelivery.pollAny(),
   giveBack,
   isEmpty: () => queue.isEmpty,
   hasEnded: () => queue.ending !== undefined,

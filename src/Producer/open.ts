@@ -7,6 +7,7 @@ import * as Exit from "effect/Exit"
 import * as Sink from "effect/Sink"
 import type { Codec } from "../Codec.ts"
 import type { Board } from "../ConnectionState.ts"
+import { directSync } from "../internal/directForms.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -78,11 +79,11 @@ export const openProducer = Effect.fnUntraced(function*<A>(
       ? Sink.forEachArray((values) => calls.sendAll(values))
       : SendSink.make(calls.sendAll, settings.maxPendingMessages || sinkMessages, internals.budget),
     flush: Effect.flatMap(waitingSends, () => firstFailure(sessions.map(({ pipeline }) => pipeline.flush))),
-    lastSequenceId: Effect.sync(() => {
+    lastSequenceId: directSync(() => {
       traps.onLastSequenceId(sessions)
       return Math.max(...sessions.map((session) => session.pipeline.sequenceIds.last))
     }),
-    pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.pendingMessages, 0))
+    pendingMessages: directSync(() => sessions.reduce((sum, session) => sum + session.pendingMessages, 0))
   }, () => ({ _id: "Producer", topic: settings.topic, name, connection: board }))
   return { producer, board }
 })

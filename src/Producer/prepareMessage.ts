@@ -96,7 +96,7 @@ const plainCall: Call = { kept: undefined, added: undefined }
 /** A `send` outside a transaction that needs no fiber. It calls `resume` once, with its result or with the effect that finishes it. */
 export type DirectSend<A> = (value: A, options: SendOptions | undefined, resume: Resume<SendReceipt>) => void
 
-/** The direct form of each producer's `send` that has one, for the promises API. */
+/** For the promises API, beside `internal/directForms.ts`. A send waits for its receipt, so it needs a callback to spare the fiber. */
 export const directSends = new WeakMap<Producer<any>["send"], DirectSend<any>>()
 
 export const makeSender = Effect.fnUntraced(

@@ -3,8 +3,10 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
+import { terminatedError } from "../Consumer/errors.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
 import type { Supply } from "../Consumer/supply.ts"
+import { withDirectForm } from "../internal/directForms.ts"
 import { undoOnFailure } from "../internal/undoOnFailure.ts"
 import type { Delivery, Message } from "../Message.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -53,12 +55,14 @@ export const makeTaking = <A>({ supply, reading, reports, sessions, showIncomple
 
   const beforeIncompleteMessages = Effect.map(showIncomplete, () => void (hasShownIncomplete = true))
 
-  /** Takes messages until `admit` hands one over. */
-  const next = (admit: (delivery: Delivery<A>) => Admitted<Message<A>>) =>
+  type Admit = (delivery: Delivery<A>) => Admitted<Message<A>>
+
+  /** Takes messages until `admit` hands one over. `first` is one that the caller has taken. */
+  const next = (admit: Admit, first?: Delivery<A>) =>
     Effect.suspend(() => {
       beforeWholeMessages()
       let taken: Message<A> | undefined
-      let deliveries: ReadonlyArray<Delivery<A>> = []
+      let deliveries: ReadonlyArray<Delivery<A>> = first === undefined ? [] : [first]
       const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.suspend(() => {
         if (seeks > 0) return Effect.andThen(afterSeeks.await, take)
         const error = reports.isEmpty ? undefined : reports.makeDue(deliveries)
@@ -78,5 +82,27 @@ export const makeTaking = <A>({ supply, reading, reports, sessions, showIncomple
       })
     })
 
-  return { afterSeeks, beforeIncompleteMessages, beforeWholeMessages, isSeeking: () => seeks > 0, next, seek, takeUpTo }
+  /** The reader's `readNext`. Its direct form leaves seeks and reports to `next`. */
+  const readNext = (admit: Admit, topic: string): Effect.Effect<Message<A>, PulsarError.PulsarError> => {
+    const read = (first?: Delivery<A>) =>
+      Effect.catchIf(next(admit, first), Cause.isDone, () => Effect.fail(terminatedError("read", topic)))
+    const isClear = () => seeks === 0 && reports.isEmpty && !hasShownIncomplete
+    return withDirectForm(read(), () => {
+      const delivery = isClear() ? supply.takeNow() : undefined
+      if (delivery === undefined || !isClear() || delivery.received.standing === "void") return read(delivery)
+      const admitted = admit(delivery)
+      if (admitted === undefined) return read()
+      return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(admitted)
+    })
+  }
+
+  return {
+    afterSeeks,
+    beforeIncompleteMessages,
+    beforeWholeMessages,
+    isSeeking: () => seeks > 0,
+    readNext,
+    seek,
+    takeUpTo
+  }
 }

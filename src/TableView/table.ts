@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Latch from "effect/Latch"
 import * as Stream from "effect/Stream"
+import { directSuspend, withDirectForm } from "../internal/directForms.ts"
 import type { PulsarError } from "../PulsarError.ts"
 
 export type Change<A> =
@@ -67,9 +68,6 @@ class Listener<A> {
 /** How many keys `replace` compares in one turn of the event loop. */
 const keysPerTurn = 20_000
 
-/** The table of each view. Through it the promises API reads a key without a fiber, which would cost ten times as much. */
-export const tables = new WeakMap<object, Table<any>>()
-
 export class Table<A> {
   private values = new Map<string, Cell<A>>()
   private readonly listeners = new Set<Listener<A>>()
@@ -88,10 +86,10 @@ export class Table<A> {
   }
 
   read<B>(look: (values: ReadonlyMap<string, Cell<A>>) => B | Unreadable): Effect.Effect<B, PulsarError> {
-    return Effect.suspend(() => this.readNow(look))
+    return directSuspend(() => this.readNow(look))
   }
 
-  readNow<B>(look: (values: ReadonlyMap<string, Cell<A>>) => B | Unreadable): Exit.Exit<B, PulsarError> {
+  private readNow<B>(look: (values: ReadonlyMap<string, Cell<A>>) => B | Unreadable): Exit.Exit<B, PulsarError> {
     if (this.failure !== undefined) return Exit.fail(this.failure)
     const result = look(this.values)
     return result instanceof Unreadable ? Exit.fail(result.error) : Exit.succeed(result)
@@ -101,6 +99,11 @@ export class Table<A> {
     for (const value of this.values.values()) if (value instanceof Unreadable) return value
     return new Map(this.values as Map<string, A>)
   }
+
+  private readonly lookUpNow = (key: string): Effect.Effect<A | undefined, PulsarError> =>
+    this.readNow((values) => values.get(key))
+
+  readonly lookUp = withDirectForm((key: string) => Effect.suspend(() => this.lookUpNow(key)), this.lookUpNow)
 
   readonly entries: Effect.Effect<ReadonlyMap<string, A>, PulsarError> = this.read(() => this.snapshot())
 

@@ -6,18 +6,15 @@ import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import type * as Core from "../Consumer.ts"
 import { byteStreamOf } from "../Consumer/delivery/decoder.ts"
-import { directReceives } from "../Consumer/delivery/delivery.ts"
 import { SkipsVoid } from "../Consumer/delivery/unsettledMessages.ts"
 import { stateOf } from "../Consumer/messages/deliveredEntry.ts"
 import { State } from "../Consumer/messages/messageState.ts"
-import { directAcks } from "../Consumer/settlement.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type { MessageId } from "../MessageId.ts"
 import * as O from "../options/rules.ts"
 import { type Handler, type HandlerOptions, toEffectHandler } from "./handlers.ts"
 import type { Plain } from "./options.ts"
 import { Resource, waitFor, type WaitOptions } from "./resource.ts"
-import { isInTransaction } from "./userCode.ts"
 
 /** The options of `client.subscribe`. Only `topic` and `subscription` are required. */
 export type ConsumerOptions<A> = Plain<Core.Options<A>>
@@ -113,29 +110,26 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
     this.life.iterate(byteStreamOf(message))
 
   /** Waits for the next message, which you must acknowledge. A close rejects it with an `AlreadyClosedError`. */
-  readonly receive = async (options?: WaitOptions): Promise<Message<A>> => {
-    const queued = options === undefined ? directReceives.get(this.core.receive)?.() : undefined
-    return queued ?? await waitFor(this.life, this.core.receive, { operation: "receive", topic: this.topic }, options)
-  }
+  readonly receive = (options?: WaitOptions): Promise<Message<A>> =>
+    waitFor(this.life, this.core.receive, { operation: "receive", topic: this.topic }, options)
 
   /** Receives messages until `maxMessages`, `maxBytes` or `maxWait` is reached. The result may be empty. */
   readonly receiveBatch = (options?: Core.ReceiveBatchOptions): Promise<ReadonlyArray<Message<A>>> =>
     this.life.call(this.core.receiveBatch(options))
 
   /** Acknowledges a message. It waits for the broker only with the option `ackReceipt`. */
-  readonly ack = (message: Acknowledgeable): Promise<void> => {
-    const direct = isInTransaction() ? undefined : directAcks.get(this.core.ack)
-    return this.life.call((direct ?? this.core.ack)(message))
-  }
+  readonly ack = (message: Acknowledgeable): Promise<void> => this.life.callDirectly(this.core.ack, message)
 
   /** Acknowledges several messages. If one is refused, none is acknowledged. */
-  readonly ackAll = (messages: Iterable<Acknowledgeable>): Promise<void> => this.life.call(this.core.ackAll(messages))
+  readonly ackAll = (messages: Iterable<Acknowledgeable>): Promise<void> =>
+    this.life.callDirectly(this.core.ackAll, messages)
 
   /** Acknowledges a message and all earlier ones of its partition. Needs an Exclusive or Failover subscription. */
-  readonly ackCumulative = (message: Acknowledgeable): Promise<void> => this.life.call(this.core.ackCumulative(message))
+  readonly ackCumulative = (message: Acknowledgeable): Promise<void> =>
+    this.life.callDirectly(this.core.ackCumulative, message)
 
   /** Requests the redelivery of a message after `nackDelay` or `nackBackoff`. */
-  readonly nack = (message: Acknowledgeable): Promise<void> => this.life.call(this.core.nack(message))
+  readonly nack = (message: Acknowledgeable): Promise<void> => this.life.callDirectly(this.core.nack, message)
 
   /** Writes a message to the retry topic, and acknowledges it. Needs the option `deadLetter.retryTopic`. */
   readonly reconsumeLater = (

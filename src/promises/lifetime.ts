@@ -12,13 +12,14 @@ import * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { captureForHandlers } from "../Consumer/run/inHandler.ts"
 import { isolated } from "../internal/asyncContext.ts"
+import { directFormOf } from "../internal/directForms.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
 import type { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
 import { logWarning } from "../Warnings/log.ts"
 import { rejection, withCallerStack } from "./callerStack.ts"
-import { transactions, UserContext } from "./userCode.ts"
+import { isInTransaction, transactions, UserContext } from "./userCode.ts"
 
 type Work<A, R> = Effect.Effect<A, unknown, R>
 
@@ -28,6 +29,16 @@ type Stop = () => Promise<unknown>
 type IsCurrent<A> = (value: A) => boolean | Promise<boolean>
 
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined }
+
+/** Gives the effect of a call, or what its direct form has left to do. */
+const begin = <A, P, R>(
+  call: Work<A, R> | ((argument: P) => Work<A, R>),
+  argument: P | undefined,
+  mayBeDirect: boolean
+): Work<A, R> => {
+  const form = (mayBeDirect ? directFormOf(call) : undefined) ?? call
+  return typeof form === "function" ? form(argument!) : form
+}
 
 export class Lifetime<R = PulsarClient> {
   readonly scope: Scope.Closeable
@@ -92,9 +103,24 @@ export class Lifetime<R = PulsarClient> {
     return exit?._tag === "Success" ? Promise.resolve(exit.value) : this.#resultOf(this.#fork(effect), "call")
   }
 
-  /** Runs an effect that never waits. */
-  read<A>(effect: Work<A, R>): A {
-    return Effect.runSyncWith(this.context)(effect)
+  /** Like {@link call}, but it begins with the call's direct form, and so starts a fiber only if it has to wait. */
+  callDirectly<A>(call: Work<A, R>): Promise<A>
+  callDirectly<A, P>(call: (argument: P) => Work<A, R>, argument: P): Promise<A>
+  callDirectly<A, P>(call: Work<A, R> | ((argument: P) => Work<A, R>), argument?: P): Promise<A> {
+    try {
+      return this.call(begin(call, argument, !isInTransaction()))
+    } catch (thrown) {
+      return this.call(Effect.die(thrown))
+    }
+  }
+
+  /** Runs a call that never waits. */
+  read<A>(call: Work<A, R>): A
+  read<A, P>(call: (argument: P) => Work<A, R>, argument: P): A
+  read<A, P>(call: Work<A, R> | ((argument: P) => Work<A, R>), argument?: P): A {
+    const rest = begin(call, argument, true)
+    const exit = immediateExit(rest as Work<A, never>)
+    return exit?._tag === "Success" ? exit.value : Effect.runSyncWith(this.context)(rest)
   }
 
   /** Runs an effect that `signal` and `close` interrupt. */

@@ -6,7 +6,6 @@ import type { TopicMessageId } from "../Consumer.ts"
 import type { Delivery, Message } from "../Message.ts"
 import type * as Core from "../Reader.ts"
 import type * as CoreView from "../TableView.ts"
-import { tables } from "../TableView/table.ts"
 import type { Plain } from "./options.ts"
 import { Resource, waitFor, type WaitOptions } from "./resource.ts"
 
@@ -77,10 +76,7 @@ export class TableView<A> extends Resource {
   declare protected readonly core: CoreView.TableView<A>
 
   /** Returns the latest value of a key, or `undefined` if it has none. */
-  readonly get = (key: string): A | undefined => {
-    const exit = tables.get(this.core)!.readNow((values) => values.get(key))
-    return exit._tag === "Success" ? exit.value : this.life.read(exit)
-  }
+  readonly get = (key: string): A | undefined => this.life.read(this.core.get, key)
 
   /** Returns a copy of all keys and values. */
   readonly entries = (): ReadonlyMap<string, A> => this.life.read(this.core.entries)

@@ -27,7 +27,7 @@ export interface WaitOptions {
 const waitRules = O.struct<WaitOptions>()({ timeout: O.timeLeft, signal: O.parsedElsewhere() })
 
 export const waitFor = <A>(life: Lifetime, next: Effect.Effect<A, unknown>, call: O.Call, options?: WaitOptions) =>
-  options === undefined ? life.call(next) : life.interruptibly(
+  options === undefined ? life.callDirectly(next) : life.interruptibly(
     call.operation,
     Effect.flatMap(
       O.check(waitRules, options, call),

@@ -16,6 +16,7 @@ import type { Codec } from "../../Codec.ts"
 import { ownIfSmall, ownValue } from "../../Codec/memory/callerBytes.ts"
 import * as ConnectionState from "../../ConnectionState.ts"
 import { Completion } from "../../internal/completion.ts"
+import { directSync } from "../../internal/directForms.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { makeRunFork } from "../../internal/runFork.ts"
 import { withInspection } from "../../internal/withInspection.ts"
@@ -266,6 +267,6 @@ export const openMulti = Effect.fnUntraced(function*<A>(
         ...afterWaiting(({ flush }) => flush)
       ])
     }),
-    openTopics: Effect.sync(() => closed.isDone ? 0 : pool.size)
+    openTopics: directSync(() => closed.isDone ? 0 : pool.size)
   }, () => ({ _id: "MultiProducer", namespace, openTopics: pool.size, connection }))
 })
