@@ -21,6 +21,7 @@ import {
   type PooledConnection,
   type Queryable,
   type SqlTransaction,
+  unfinishedSends,
   withPlainErrors
 } from "./pool.ts"
 
@@ -43,7 +44,7 @@ export const openInbox = <A>(options: InboxOptions<A>) => {
  * The connection for a handler. Its own COMMIT or `release` would store the message's id without the rest of its writes. After its success, a
  * query would commit by itself, or join another message's transaction.
  */
-const lend = (db: Queryable, hasSucceeded: () => boolean): unknown => {
+const lend = (db: Queryable, hasSucceeded: () => boolean, sends: Set<Promise<unknown>>): unknown => {
   const query = (...args: Parameters<Queryable["query"]>) => {
     if (hasSucceeded()) {
       throw notAllowed("inbox", "the handler of once has ended, and so has its transaction; await each query")
@@ -51,7 +52,7 @@ const lend = (db: Queryable, hasSucceeded: () => boolean): unknown => {
     if (!controlsTransaction(String(Object(args[0]).text ?? args[0]))) return db.query(...args)
     throw notAllowed("inbox", "a handler of once is in a transaction already; for one of your own, use inbox.join")
   }
-  const own = { query, release: () => {} }
+  const own = { query, release: () => {}, [unfinishedSends]: sends }
   return new Proxy(db, { get: (_, name) => Reflect.get(Object.hasOwn(own, name) ? own : db, name) })
 }
 
@@ -111,7 +112,10 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
     this.#life = life
   }
 
-  /** Wraps a handler for `consumer.run`. It calls the handler in a new transaction, unless the message is a duplicate. */
+  /**
+   * Wraps a handler for `consumer.run`. It calls the handler in a new transaction, unless the message is a duplicate. The commit
+   * waits for the outbox's sends on the handler's `db`.
+   */
   readonly once = <B extends A>(handler: InboxHandler<Message<B>, Db>): Handler<Message<B>> => {
     requireFunction(handler)
     const all = this.onceAll<B>(([message], context) => handler(message, context))
@@ -129,11 +133,17 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
         Effect.withFiber((fiber) => {
           const { db } = Context.getUnsafe(fiber.context, this.#sql.transactionService)[0] as OwnConnection
           let hasSucceeded = false
+          const sends = new Set<Promise<unknown>>()
           const called = fromAsync(
-            (call) => handler(fresh, new InboxContext(call, lend(db, () => hasSucceeded) as Db)),
+            (call) => handler(fresh, new InboxContext(call, lend(db, () => hasSucceeded, sends) as Db)),
             context?.attempt
           )
-          return Effect.map(called, () => hasSucceeded = true)
+          // A send that the handler hasn't awaited belongs to its transaction. Without it, the message would count as handled.
+          const finish = (): Effect.Effect<unknown, unknown> =>
+            sends.size === 0
+              ? Effect.succeed(hasSucceeded = true)
+              : Effect.flatMap(fromAsync(() => Promise.all(sends)), finish)
+          return Effect.flatMap(called, finish)
         })
       )
       return this.#life.interruptibly("inbox", withPlainErrors("inbox", handle(messages)), context?.signal)

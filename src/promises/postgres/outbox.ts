@@ -18,7 +18,7 @@ import type { HandlerOptions } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
 import { type InMillis, inMillis } from "../millis.ts"
 import { type Plain, toEffectOptions } from "../options.ts"
-import { joining, type OnPool, openOnPool, plainly, type Pool, type SqlTransaction } from "./pool.ts"
+import { joining, type OnPool, openOnPool, plainly, type Pool, type SqlTransaction, unfinishedSendsIn } from "./pool.ts"
 
 /** The options of `client.createOutbox`. */
 export interface OutboxOptions<A, Read = A> extends Plain<Core.Options<A, Read>> {
@@ -96,12 +96,15 @@ export class Outbox<A> implements AsyncDisposable {
     if (outer !== undefined) store = Effect.provideService(store, OuterCall, outer)
     if (this.#client.internals.tracing) store = traced(this.topic, this.#client.serviceUrl, values.length, store)
     const call = { isOver: false }
+    const stored = calls.run(call, () => this.#life.call(store))
+    const unfinished = unfinishedSendsIn(transaction)?.add(stored)
     try {
-      const ids = await calls.run(call, () => this.#life.call(store))
+      const ids = await stored
       if (this.#nextLook?.step !== 0) this.#lookLater(0)
       return ids
     } finally {
       call.isOver = true
+      unfinished?.delete(stored)
     }
   }
 

@@ -242,9 +242,19 @@ const checked = (operation: string, adapter: Queryable): Queryable => ({
 })
 
 /** Untyped, because the package depends on none of the three libraries, and Drizzle's `client` is private. */
+const clientOf = (transaction: any) =>
+  [transaction, transaction?._?.session?.client].find((it) => typeof it?.query === "function")
+
+/** @internal The property of an inbox handler's connection that holds the outbox's unfinished sends on it. */
+export const unfinishedSends = Symbol("effect-pulsar/promises/unfinishedSends")
+
+/** @internal Undefined for a transaction of the application, whose commit the client doesn't see. */
+export const unfinishedSendsIn = (transaction: SqlTransaction): Set<Promise<unknown>> | undefined =>
+  clientOf(transaction)?.[unfinishedSends]
+
 const queryableOf = (operation: string, transaction: any): Queryable | undefined => {
   if (typeof transaction?.executeQuery !== "function") {
-    const db = [transaction, transaction?._?.session?.client].find((it) => typeof it?.query === "function")
+    const db = clientOf(transaction)
     // An adapter gets no queue, because one object may serve many transactions through the async context.
     return db && (isPgClient(db) ? { query: (text, values) => queryInTurn(db, text, values) } : checked(operation, db))
   }
