@@ -302,6 +302,7 @@ export class DeliveredEntry {
   recycleAtAck(buffer: ArrayBufferLike, recycle: (buffer: ArrayBufferLike) => void): void {
     const reference = new WeakRef(buffer)
     this.reuseBuffer = () => {
+      this.reuseBuffer = undefined
       const kept = reference.deref()
       if (kept !== undefined) recycle(kept)
     }
