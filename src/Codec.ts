@@ -301,7 +301,8 @@ export const json = <A, I>(
  * A transform may get undeclared keys, as after a loose object or in `z.preprocess`. The codec then runs that part of the
  * schema without each such key, and stores only those that change the output or take the place of a default. To find the latter,
  * it also runs that part with other values for the keys. Declare them to save these runs. Instances are
- * compared by their `toJSON` and by their fields. If one has neither, or has a private field and no `toJSON`, the codec may
+ * compared by their `toJSON` and by their fields, and a `Redacted` by its content. A `toJSON` that gives a constant mask doesn't count. If an
+ * instance has neither, or has a private field that its `toJSON` doesn't read and no getter of that name shows, the codec may
  * be unable to tell. The send then fails and names the key. The keys of a record, and those within a declared field of any type,
  * count as declared. A key that a transform renames is stored as it was given.
  *
@@ -349,7 +350,10 @@ export const json = <A, I>(
  * - An unread key such as `tax_rate` may be stored if the output has its very value as `taxRate` anyway. That can happen if the
  *   transform itself supplies that value, or if it is the `catch` of a field that accepts few values, such as an enum.
  * - A key whose field a transform drops behind a preprocessor is stored all the same, if that field has a default and refuses
- *   a similar value, as an enum does.
+ *   a similar value, as an enum does. It is also stored if a check reads it, or if the output holds a function or an instance that can't be
+ *   compared.
+ * - A declared key that a preprocessor removes is left out. It is stored with ArkType, and with valibot or `z.codec` if its field has a default.
+ * - If a transform reads a key of one item of a list, that key is stored for all items.
  * - A preprocessor runs once more for each text, number or boolean that it moves to another name at the top of its value, such
  *   as `client` to `customerId`. It runs three or four times if it is a field of another schema, or if a `refine` of zod 3
  *   follows it.

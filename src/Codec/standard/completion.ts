@@ -34,7 +34,7 @@ import {
   viewOf
 } from "./shape.ts"
 import { shapeOf } from "./shapeReading.ts"
-import { mayDropPrepared, removeUnusedKeys } from "./unusedKeys.ts"
+import { mayDiscard, mayDropPrepared, removeDiscardedKeys, removeUnusedKeys } from "./unusedKeys.ts"
 import { read, type Validate, type Verdict } from "./validation.ts"
 
 const haveSameKeys = (input: unknown, output: unknown): boolean => {
@@ -332,8 +332,12 @@ class Walk {
 
   /** Removes the keys that only the final output shows to be needless, and completes the rest. */
   private withoutUnused(shape: TransformShape, place: Place, output: unknown): void {
-    if (!mayDropPrepared(shape)) return this.withTrials(shape, place, output)
     const halves = halvesOf(shape)
+    if (!mayDropPrepared(shape)) {
+      if (!mayDiscard(shape)) return this.withTrials(shape, place, output)
+      const remove = () => removeDiscardedKeys(shape, place, output, this.draft)
+      return this.after(remove, (walk) => walk.withTrials(shape, place, output))
+    }
     this.after(() => removeUnusedKeys(shape, place, output, this.draft), (walk, current) => {
       if (halves === undefined) return walk.withTrials(shape, place, current)
       walk.after(

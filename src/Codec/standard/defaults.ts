@@ -31,7 +31,8 @@ const unstorable = (path: string): string =>
 
 const incomparable = (path: string): string =>
   `the default of ${path} can't be stored, and the codec can't tell whether it is always the same; ` +
-  "send a value that takes the default's place, give the default as an input, as zod's prefault does, or give its class a toJSON"
+  "send a value that takes the default's place, give the default as an input, as zod's prefault does, " +
+  "or give its class a toJSON that shows all its private fields"
 
 /** The parts of a value that hold the current time. Two runs within one millisecond don't show that those vary. */
 const timesIn = (value: unknown, keys: Keys = [], seen = new Set<unknown>()): Array<{ keys: Keys; time: number }> => {

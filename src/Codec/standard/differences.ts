@@ -3,8 +3,8 @@
  * nor known to be the same.
  */
 import { isObjectOrArray } from "effect/Predicate"
-import { memoize } from "../effectSchema/members.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
+import { contentOf, evidenceOf } from "./instances.ts"
 import { isPlain, tagOf } from "./json.ts"
 import type { Keys } from "./paths.ts"
 
@@ -12,17 +12,6 @@ export interface Difference {
   readonly keys: Keys
   readonly left: unknown
   readonly right: unknown
-}
-
-/** The data that an object shows. A class's `toJSON` reads its private fields, and leaves out its caches. */
-const contentOf = (value: object): unknown => {
-  if (isPlain(value) || Array.isArray(value)) return value
-  if (["Set", "Map", "URLSearchParams", "Headers"].includes(tagOf(value))) return [...value as Iterable<unknown>]
-  try {
-    return "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : value
-  } catch {
-    return value
-  }
 }
 
 /** The innermost parts in which two outputs are known to differ. An instance equals a plain object with its fields. */
@@ -54,42 +43,6 @@ export const differencesOf = (first: unknown, second: unknown): ReadonlyArray<Di
   return found
 }
 
-/** Only the source of a class shows a private field: as `this.#name`, or as the helper that a compiler writes for that. */
-const hasPrivateFields = memoize((prototype: object): boolean => {
-  const { constructor } = prototype
-  const parent: object | null = Object.getPrototypeOf(prototype)
-  const source = typeof constructor === "function" ? Function.prototype.toString.call(constructor) : ""
-  return /\.#[\p{L}_$]|_classPrivateField|_class_private_field|__private[GS]et/u.test(source) ||
-    (parent !== null && hasPrivateFields(parent))
-})
-
-/** The getters of an instance that give a primitive. Any other may lead to new instances without end. */
-const gettersOf = (instance: object): PlainObject => {
-  const found: PlainObject = {}
-  for (let it = Object.getPrototypeOf(instance); it !== null; it = Object.getPrototypeOf(it)) {
-    for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(it))) {
-      try {
-        const part: unknown = get?.call(instance)
-        if (part !== undefined && Object(part) !== part) found[name] ??= part
-      } catch {
-        // A getter that throws shows nothing.
-      }
-    }
-  }
-  return found
-}
-
-/** What shows the content of an object. An instance may have nothing to show. */
-const evidenceOf = (value: object): unknown => {
-  const tag = tagOf(value)
-  if (tag === "RegExp") return String(value)
-  if (tag === "Error") return { ...value, message: (value as Error).message, cause: (value as Error).cause }
-  const content = contentOf(value)
-  if (content !== value) return [content]
-  if (!isPlain(value) && hasPrivateFields(Object.getPrototypeOf(value))) return { ...gettersOf(value), ...value }
-  return ArrayBuffer.isView(value) || Object.keys(value).length > 0 ? { ...value } : undefined
-}
-
 /** Like `Reflect.ownKeys`, which takes several times as long. A symbol is typed as a name, so that it can index an object. */
 const ownKeysOf = (value: object): ReadonlyArray<string> => {
   const names = Object.getOwnPropertyNames(value)
@@ -101,7 +54,7 @@ export type Likeness = "same" | "different" | "unknown"
 
 /**
  * Compares two outputs. Instances are compared by their `toJSON` or their fields, and those with neither are never known to be
- * equal. Nor are those with a private field and no `toJSON`. `again` is a later output for the input of `first`. Where it differs
+ * equal. Nor are those with a private field that they don't show. `again` is a later output for the input of `first`. Where it differs
  * from `first`, as with a time or a random id, `second` may differ too, but not be absent.
  *
  * With `"all"`, instances also differ by the fields that their `toJSON` leaves out. That suits only outputs that were made in the
@@ -138,11 +91,10 @@ export const likenessOf = (
     if (Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false
     // The text of a Date is slow to make.
     if (a instanceof Date && a.getTime() === (b as unknown as Date).getTime()) return true
-    const shown = evidenceOf(a)
-    if (shown === undefined) return isUnknown = true
-    if (!Array.isArray(shown) && hasPrivateFields(Object.getPrototypeOf(a))) isUnknown = true
-    if (!fits(shown, evidenceOf(b), later === a ? shown : evidenceOf(Object(later)))) return false
-    if (fields === "shown" || !Array.isArray(shown)) return true
+    const { isSummary, mayHideMore, shown } = evidenceOf(a)
+    if (mayHideMore) isUnknown = true
+    if (!fits(shown, evidenceOf(b).shown, later === a ? shown : evidenceOf(Object(later)).shown)) return false
+    if (fields === "shown" || !isSummary) return true
     // A field that can't be compared, such as a function, casts no doubt on an equal `toJSON`.
     const wasUnknown = isUnknown
     const haveSameFields = fits({ ...a }, { ...b }, later)

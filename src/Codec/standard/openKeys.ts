@@ -118,7 +118,7 @@ export interface Site {
   readonly draft: Draft
 }
 
-const outputAt = (site: Site, place: Place): unknown =>
+export const outputAt = (site: Site, place: Place): unknown =>
   place === site.top ? site.output : arrivedAt(outputAt(site, place.parent!), place)
 
 /** The field that the later schema declares for a key in another spelling. */
@@ -134,15 +134,19 @@ const isRespelled = (site: Site, place: Place): boolean => respellingOf(site, pl
 const probeKeys = ({ draft, shape, top }: Site, keys: ReadonlyArray<OpenKey>, change: (json: unknown) => unknown) =>
   probe(shape, top, keys.map((it) => it.place), change, draft)
 
-/** Removes the keys if the output stays the same. */
-export const trial = Effect.fnUntracedEager(
+/**
+ * Changes the values of the keys, and undoes that unless the output stays the same. A part that varies by itself, such as a time or
+ * a random flag, doesn't count as a difference.
+ */
+export const tryChange = Effect.fnUntracedEager(
   function*(
     { draft, output, shape, top }: Site,
-    keys: ReadonlyArray<Pick<OpenKey, "place">>
-  ): Effect.fn.Return<Likeness> {
+    keys: ReadonlyArray<Pick<OpenKey, "place">>,
+    change: (json: unknown) => unknown
+  ): Effect.fn.Return<Likeness | "refused"> {
     const values = keys.map(({ place }) => place.json)
     const holders = [...new Set(keys.map(({ place }) => place.holder))].map((it) => [it, { ...it }] as const)
-    const remove = () => keys.forEach(({ place }) => draft.setOnTrial(place, undefined))
+    const apply = () => keys.forEach(({ place }, i) => draft.setOnTrial(place, change(values[i])))
     // A transform may depend on the order of the keys.
     const restore = () => {
       for (const [holder, fields] of holders) {
@@ -151,27 +155,31 @@ export const trial = Effect.fnUntracedEager(
       }
     }
     for (let round = 1;; round++) {
-      remove()
-      const without = yield* outputOf(shape, top)
-      if (likenessOf(output, without, output, "all") === "same") return "same"
+      apply()
+      const changed = yield* outputOf(shape, top)
+      if (likenessOf(output, changed, output, "all") === "same") return "same"
       restore()
-      if (without === invalid) return "different"
+      if (changed === invalid) return "refused"
       const again = yield* outputOf(shape, top)
-      let likeness = likenessOf(output, without, again, "all")
+      let likeness = likenessOf(output, changed, again, "all")
       if (likeness === "same") {
-        remove()
-        if (!(yield* hasStoppedVarying(shape, top, output, without, again))) return "same"
+        apply()
+        if (!(yield* hasStoppedVarying(shape, top, output, changed, again))) return "same"
         restore()
         likeness = "different"
       }
       if (likeness !== "different" || round === rounds) return likeness
-      const mayBeChance = differencesOf(output, without).every(({ left, right }) =>
+      const mayBeChance = differencesOf(output, changed).every(({ left, right }) =>
         ["boolean", "number"].includes(typeof left) && typeof left === typeof right && !values.includes(left)
       )
       if (!mayBeChance) return likeness
     }
   }
 )
+
+/** Removes the keys if the output stays the same. */
+export const trial = (site: Site, keys: ReadonlyArray<Pick<OpenKey, "place">>): Effect.Effect<Likeness> =>
+  Effect.mapEager(tryChange(site, keys, () => undefined), (it) => it === "refused" ? "different" : it)
 
 /** Whether the later schema declares the keys in another spelling, and refuses a wrong value for them. */
 const areRenamed = Effect.fnUntracedEager(function*(site: Site, keys: ReadonlyArray<OpenKey>) {
@@ -290,7 +298,7 @@ export const settleKeys = Effect.fnUntracedEager(
               draft.pathOf(keys[0].place, true)
             }, and the codec can't tell whether a ` +
               "transform reads it; leave the key out of the value, declare it in an object or a record before the transform, " +
-              "or give the output's classes a toJSON"
+              "or give the output's classes a toJSON that shows all their private fields"
           )
         }
         if (likeness === "same") continue

@@ -1,7 +1,7 @@
 /**
- * Removes the keys that a preprocessor passes to a field which a later transform drops.
+ * Removes the keys of declared fields that a preprocessor discards, or passes to a field which a later transform drops.
  *
- * The schema right after the preprocessor takes such a key, so only the final output shows that it is needless. This comes before
+ * The schema right after the preprocessor declares such a key, so only the final output shows that it is needless. This comes before
  * the rest of the completion, which then stores the field's default like any other.
  */
 import * as Effect from "effect/Effect"
@@ -9,14 +9,23 @@ import { isObjectOrArray } from "effect/Predicate"
 import { memoize } from "../effectSchema/members.ts"
 import { isRequired } from "./absence.ts"
 import { isAdded } from "./defaults.ts"
-import { likenessOf } from "./differences.ts"
 import type { Draft, Place } from "./draft.ts"
-import { halvesOf } from "./halves.ts"
-import { hasJson, isPlain } from "./json.ts"
-import { arrivedAt, byField, invalid, maxTrialsOf, outputOf, type Site, trial } from "./openKeys.ts"
-import { lettersOf } from "./paths.ts"
-import { hasDefault, probe } from "./probes.ts"
-import { partOf, type Shape, shapesIn, type TransformShape, viewOf } from "./shape.ts"
+import { halvesOf, runStages } from "./halves.ts"
+import { copyJson, hasJson, isPlain } from "./json.ts"
+import {
+  arrivedAt,
+  byField,
+  invalid,
+  maxTrialsOf,
+  outputAt,
+  outputOf,
+  type Site,
+  trial,
+  tryChange
+} from "./openKeys.ts"
+import { lettersOf, partAt } from "./paths.ts"
+import { hasDefault } from "./probes.ts"
+import { coreOf, partOf, type Shape, shapesIn, type TransformShape, viewOf } from "./shape.ts"
 
 const isPreprocessor = (shape: Shape): boolean =>
   (shape.kind === "transform" && halvesOf(shape) !== undefined) || ("inner" in shape && isPreprocessor(shape.inner))
@@ -80,7 +89,11 @@ const similarTo = (json: unknown): unknown => {
   if (typeof json === "number") return json > Date.now() / 1000 ? 1 : json + 1
   if (typeof json !== "string") return typeof json === "boolean" ? !json : json
   if (/^\d{4}-\d\d-\d\d/.test(json)) return `1972${json.slice(4)}`
-  return json.slice(0, -1) + (json.endsWith("a") ? "b" : "a")
+  if (/^\d+$/.test(json)) return (Number(json) === 1 ? "2" : "1").padStart(json.length, "0")
+  const last = json.search(/[a-z\d][^a-z\d]*$/i)
+  if (last < 0) return json.slice(0, -1) + "a"
+  const [first, second] = /\d/.test(json[last]) ? "01" : /[a-z]/.test(json[last]) ? "ab" : "AB"
+  return json.slice(0, last) + (json[last] === first ? second : first) + json.slice(last + 1)
 }
 
 /**
@@ -88,20 +101,31 @@ const similarTo = (json: unknown): unknown => {
  * value may equal its field's default.
  */
 const removeIfUnused = Effect.fnUntracedEager(function*(site: Site, keys: ReadonlyArray<Suspect>) {
-  const { draft, output, shape, top } = site
+  const { draft, shape } = site
   const places = keys.map((it) => it.place)
-  const other = yield* probe(shape, top, places, similarTo, draft)
-  if (other.problem === undefined && likenessOf(output, other.value, output, "all") !== "same") {
-    // Only a part that varies with either value may differ.
-    if (likenessOf(output, other.value, yield* outputOf(shape, top), "all") !== "same") return false
-    const again = yield* probe(shape, top, places, similarTo, draft)
-    if (again.problem !== undefined || likenessOf(other.value, output, again.value, "all") !== "same") return false
-  }
-  const isShownUnused = ({ json }: Place) => other.problem === undefined && !hasJson(similarTo(json), json)
+  const values = places.map((it) => it.json)
+  const withOthers = yield* tryChange(site, keys, similarTo)
+  if (withOthers === "different" || withOthers === "unknown") return false
+  places.forEach((it, i) => draft.setOnTrial(it, values[i]))
+  const isShownUnused = ({ json }: Place) => withOthers === "same" && !hasJson(similarTo(json), json)
   if (!places.every((it) => isShownUnused(it) || spells(shape, it, (field) => !hasDefault(field)))) return false
   if ((yield* trial(site, keys)) !== "same") return false
-  for (const it of places) draft.unused.push(it)
+  // If the output still has the field, only the key was discarded, and the field's default has to be stored.
+  for (const it of places) if (outputAt(site, it) === undefined) draft.unused.push(it)
   return true
+})
+
+const removeEachUnused = Effect.fnUntracedEager(function*(site: Site, suspects: ReadonlyArray<Suspect>) {
+  if (byField(suspects).size > 1 && (yield* removeIfUnused(site, suspects))) return
+  for (let pending = suspects, budget = maxTrialsOf(site.top); pending.length > 0;) {
+    const fields = byField(pending)
+    pending = []
+    for (const keys of fields.values()) {
+      if (budget-- <= 0) return
+      if (yield* removeIfUnused(site, keys)) continue
+      pending = pending.concat(keys.flatMap(({ place }) => suspectsIn(site.shape, place, undefined)))
+    }
+  }
 })
 
 /** Gives the output for the JSON at `top`, which the removal leaves the same. It is `known`, unless that is undefined. */
@@ -109,18 +133,40 @@ export const removeUnusedKeys = Effect.fnUntracedEager(
   function*(shape: TransformShape, top: Place, known: unknown, draft: Draft) {
     const output = known ?? (yield* outputOf(shape, top))
     if (output === invalid) return undefined
-    const site: Site = { shape, top, output, later: undefined, draft }
-    let pending = suspectsAt(shape, shape, top, output)
-    if (byField(pending).size > 1 && (yield* removeIfUnused(site, pending))) return output
-    for (let budget = maxTrialsOf(top); pending.length > 0;) {
-      const fields = byField(pending)
-      pending = []
-      for (const keys of fields.values()) {
-        if (budget-- <= 0) return output
-        if (yield* removeIfUnused(site, keys)) continue
-        pending = pending.concat(keys.flatMap(({ place }) => suspectsIn(shape, place, undefined)))
-      }
-    }
+    yield* removeEachUnused({ shape, top, output, later: undefined, draft }, suspectsAt(shape, shape, top, output))
     return output
+  }
+)
+
+/** The declared keys with a value that the result of the function lacks. An empty one holds no secret, and is the place for a default. */
+const discardedIn = (shape: Shape | undefined, holder: Place, prepared: unknown): ReadonlyArray<Suspect> => {
+  if (shape === undefined || !isObjectOrArray(holder.json) || !isObjectOrArray(prepared)) return []
+  const view = viewOf(shape, prepared)
+  return placesIn(holder).flatMap((place) => {
+    const [field, part] = [partOf(view, place.key), partAt(prepared, place.key)]
+    if (part !== undefined) return discardedIn(field, place, part)
+    const isDeclared = view.kind === "object" && view.fields.has(place.key as string)
+    return isDeclared && place.json !== null && place.json !== "" ? [{ place }] : []
+  })
+}
+
+/** Whether a function gets the whole value, and the schema after it makes the final output. */
+export const mayDiscard = memoize((shape: TransformShape): boolean =>
+  halvesOf(shape) !== undefined ||
+  (shape.endsWithSchema === true && shape.later.length === 1 && coreOf(shape.inner).kind === "any")
+)
+
+/** Like `removeUnusedKeys`, for a shape that `mayDiscard`. If its function can't run alone, the output stands in for that result. */
+export const removeDiscardedKeys = Effect.fnUntracedEager(
+  function*(shape: TransformShape, top: Place, known: unknown, draft: Draft) {
+    const halves = halvesOf(shape)
+    const whole = () => known === undefined ? outputOf(shape, top) : Effect.succeed(known)
+    const prepared = yield* halves === undefined
+      ? whole()
+      : Effect.mapEager(runStages(halves.prepare, copyJson(top.json)), (it) => "value" in it ? it.value : invalid)
+    const suspects = discardedIn(halves?.shape ?? shape.later[0], top, prepared)
+    if (suspects.length === 0) return
+    const output = yield* whole()
+    if (output !== invalid) yield* removeEachUnused({ shape, top, output, later: undefined, draft }, suspects)
   }
 )

@@ -1,7 +1,7 @@
 /** `Codec.standard` stores no key that the schema drops. */
 import { assert, describe, it } from "@effect/vitest"
 import { type } from "arktype"
-import { Effect } from "effect"
+import { Effect, Redacted } from "effect"
 import { randomUUID } from "node:crypto"
 import * as v from "valibot"
 import { z } from "zod"
@@ -241,6 +241,94 @@ describe("a class whose toJSON leaves out a field", () => {
   ])("keeps the key for that field, and no other: %s", async (_, schema, email) => {
     const value = { id: "1", ...email }
     assert.deepInclude(await send(schema, { ...value, passwordHash }), { text: JSON.stringify(value) })
+  })
+})
+
+describe("a class whose toJSON hides its content", () => {
+  class Private {
+    readonly #text: unknown
+    constructor(text: unknown) {
+      this.#text = text
+    }
+    reveal() {
+      return this.#text
+    }
+    toJSON() {
+      return "[hidden]"
+    }
+  }
+  class Public {
+    readonly text: unknown
+    constructor(text: unknown) {
+      this.text = text
+    }
+    reveal() {
+      return this.text
+    }
+    toString() {
+      return "[hidden]"
+    }
+    toJSON() {
+      return this.toString()
+    }
+  }
+  class Account {
+    readonly #id = 1
+    readonly #token: unknown
+    constructor(token: unknown) {
+      this.#token = token
+    }
+    reveal() {
+      return this.#token
+    }
+    toJSON() {
+      return { id: this.#id }
+    }
+  }
+
+  describe.each<[string, (text: unknown) => unknown]>([
+    ["a private field", (it) => new Private(it)],
+    ["a public field", (it) => new Public(it)],
+    ["one of two private fields", (it) => new Account(it)],
+    ["a Redacted", (it) => Redacted.make(it, { label: "key" })]
+  ])("%s", (_, hide) => {
+    const optional = z.object({ apiKey: z.any().optional() })
+    const hidden = (it: any) => ({ apiKey: hide(it.apiKey ?? "") })
+    const loose = z.looseObject({}).transform((it) => hidden(camelCase(it)))
+
+    it.each<[string, AnySchema, object, string]>([
+      ["after a preprocessor", z.preprocess(camelCase, optional).transform(hidden), { api_key: "a" }, "a"],
+      ["within a preprocessor", z.preprocess(camelCase, optional.transform(hidden)), { apiKey: "a" }, "a"],
+      ["of an absent field", z.object({ apiKey: z.any().optional().transform((it) => hide(it ?? "")) }), {}, ""],
+      ["of null", optional.transform(hidden), { apiKey: null }, ""],
+      ["of an undeclared key", loose, { api_key: "a" }, "a"]
+    ])("gives consumers that content, or fails the send: %s", async (_, schema, value, content) => {
+      const { error, text } = await send(schema, value)
+      if (error !== undefined) return assert.include(error, "api_key, and the codec can't tell")
+      const { apiKey } = await Effect.runPromise(Codec.standard(schema).decode(Buffer.from(text)))
+      assert.strictEqual(Redacted.isRedacted(apiKey) ? Redacted.value(apiKey) : apiKey.reveal(), content)
+    })
+  })
+
+  it("is told from one whose toJSON and getters show each private field", async () => {
+    class Amount {
+      readonly #digits: unknown
+      readonly #currency = "EUR"
+      constructor(digits: unknown) {
+        this.#digits = digits
+      }
+      get currency() {
+        return this.#currency
+      }
+      toString() {
+        return `${this.#digits}`
+      }
+      toJSON() {
+        return this.toString()
+      }
+    }
+    const schema = priced.loose().transform((it) => [new Amount(it.price), new URL("https://example.com")])
+    assert.deepInclude(await send(schema, row), { text: JSON.stringify(clean) })
   })
 })
 

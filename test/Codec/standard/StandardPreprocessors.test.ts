@@ -2,19 +2,23 @@
 import { assert, describe, it, vi } from "@effect/vitest"
 import { Effect } from "effect"
 import { randomUUID } from "node:crypto"
+import * as v from "valibot"
 import { z } from "zod"
 import { z as z3 } from "zod/v3"
 import * as Codec from "../../../src/Codec.ts"
+import { seeded } from "../randomDefinitions.ts"
 import {
   type AnySchema,
   camelCase,
   camelCaseInPlace,
+  clean,
   Decimal,
   Money,
   passwordHash,
   price,
   priced,
   randomId,
+  row,
   seal,
   send,
   shown,
@@ -199,6 +203,55 @@ describe("a transform after a preprocessor", () => {
     })
   })
 
+  it.each(["123-45-6789", "4111111111111111", "DE02ABC", "c2VjcmV0cw=="])(
+    "keeps a text with a format out of the message: %s",
+    async (text) => {
+      const format = new RegExp(
+        `^${text.replace(/\d/g, "\0").replace(/[a-z]/g, "[a-z]").replace(/[A-Z]/g, "[A-Z]").replaceAll("\0", "\\d")}$`
+      )
+      const schema = z.preprocess(
+        camelCase,
+        user.extend({ passwordHash: z.string().regex(format).nullable().default(null) })
+      ).transform(drop)
+      assert.notInclude((await send(schema, { ...snakeClean, password_hash: text })).text, text)
+    }
+  )
+
+  it("keeps a key out of the message, whichever runs of the schema the clock ticks before", async ({ onTestFinished }) => {
+    vi.useFakeTimers({ toFake: ["Date"] })
+    onTestFinished(() => void vi.useRealTimers())
+    let ticks = 0
+    const ticking = (it: unknown) => {
+      vi.advanceTimersByTime(ticks & 1)
+      ticks >>= 1
+      return camelCase(it)
+    }
+    const object = user.extend({ passwordHash: z.string().optional() })
+    for (
+      const schema of [
+        z.preprocess(ticking, object.extend({ at: z.coerce.date().default(() => new Date()) })).transform(drop),
+        z.preprocess(ticking, object).transform((it) => ({ ...drop(it), at: new Date() })),
+        z.preprocess(ticking, user.loose()).transform(({ userId }) => ({ userId, at: Date.now() }))
+      ]
+    ) {
+      for (let pattern = 0; pattern < 512; pattern++) {
+        ticks = pattern
+        const { error, text } = await send(schema, snakeRow)
+        assert.isUndefined(error, `ticks ${pattern}`)
+        assert.notInclude(text, passwordHash, `ticks ${pattern}`)
+      }
+    }
+  })
+
+  it("keeps a key out of the message beside a random flag", async () => {
+    const random = seeded(1)
+    const isSampled = z.boolean().default(() => random(2) === 0)
+    const schema = z.preprocess(camelCase, user.extend({ passwordHash: z.string().optional(), isSampled })).transform(
+      drop
+    )
+    for (let i = 0; i < 200; i++) assert.notInclude((await send(schema, snakeRow)).text, passwordHash)
+  })
+
   const noted = user.extend({ note: z.string().optional() })
 
   it.each<[string, (it: any) => unknown]>([
@@ -228,6 +281,44 @@ describe("a transform after a preprocessor", () => {
       .transform(({ expiry }) => ({ isExpired: expiry !== undefined && expiry < new Date() }))
     const value = { expiry: "2999-01-01T00:00:00.000Z" }
     assert.deepInclude(await send(schema, value), { text: JSON.stringify(value) })
+  })
+
+  it("gets such an expiry as the text of a number too", async () => {
+    const schema = z.preprocess(camelCase, z.object({ expiry: z.coerce.number().optional() }))
+      .transform(({ expiry }) => ({ isExpired: expiry !== undefined && expiry * 1000 < Date.now() }))
+    assert.deepInclude(await send(schema, { expiry: 32_000_000_000n }), { text: `{"expiry":"32000000000"}` })
+  })
+})
+
+describe("a preprocessor that removes a declared key", () => {
+  const remove = ({ passwordHash: _hash, ...it }: any) => it
+  const optional = priced.extend({ passwordHash: z.string().optional() })
+
+  it.each<[string, AnySchema, ((it: object) => unknown)?]>([
+    ["optional", z.preprocess(remove, optional)],
+    ["with a default", z.preprocess(remove, priced.extend({ passwordHash: z.string().default("") }))],
+    ["zod 3", z3.preprocess(remove, z3.object({ price: z3.string(), passwordHash: z3.string().optional() }))],
+    ["z.codec", z.codec(z.any(), optional, { decode: remove, encode: remove })],
+    [
+      "valibot",
+      v.pipe(v.any(), v.transform(remove), v.object({ price: v.string(), passwordHash: v.optional(v.string()) }))
+    ],
+    ["in a field", z.object({ a: z.preprocess(remove, optional) }), (a) => ({ a })],
+    ["in a list", z.preprocess((all: any) => all.map(remove), z.array(optional)), (it) => [it, it]]
+  ])("keeps it out of the message: %s", async (_, schema, wrap = (it) => it) => {
+    assert.deepStrictEqual(await send(schema, wrap(row)), await send(schema, wrap(clean)))
+  })
+
+  it("fails the send if each consumer would then make its own default", async () => {
+    const schema = z.preprocess(remove, priced.extend({ passwordHash: z.string().default(() => randomId()) }))
+    for (const it of [schema, schema.transform((all) => ({ ...all, n: 1 }))]) {
+      assert.include((await send(it, row)).error, "the default of passwordHash can't be stored")
+    }
+  })
+
+  it("stores it if it has read it", async () => {
+    const schema = z.preprocess((it: any) => ({ price: it.passwordHash ?? it.price }), optional)
+    assert.deepInclude(await send(schema, row), { text: JSON.stringify(row) })
   })
 })
 

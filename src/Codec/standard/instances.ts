@@ -1,0 +1,101 @@
+/**
+ * What an instance in a schema's output shows of its content.
+ *
+ * A `toJSON` reads private fields and leaves out caches, so it is the best evidence. But a class may also have one in order to hide a
+ * secret. Two such instances would look the same, and the codec would drop the secret's key, or store the mask in its place.
+ */
+import * as Redacted from "effect/Redacted"
+import { isDeepStrictEqual } from "node:util"
+import { memoize } from "../effectSchema/members.ts"
+import type { PlainObject } from "../plainData.ts"
+import { isPlain, tagOf } from "./json.ts"
+
+/** Gives the object itself if it has no `toJSON` that works. */
+const toJsonOf = (value: object): unknown => {
+  try {
+    if (Redacted.isRedacted(value)) return Redacted.value(value)
+    return "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : value
+  } catch {
+    return value
+  }
+}
+
+/** What a class's `toJSON` gives for an instance without any content, unless it fails for that. */
+const maskOf = memoize((prototype: object): { readonly json: unknown } | undefined => {
+  const blank: object = Object.create(prototype)
+  const json = toJsonOf(blank)
+  return json === blank ? undefined : { json }
+})
+
+const isCollection = (value: object): boolean => ["Set", "Map", "URLSearchParams", "Headers"].includes(tagOf(value))
+
+/** The data that an object shows. It is the object itself if only its fields show anything. */
+export const contentOf = (value: object): unknown => {
+  if (isPlain(value) || Array.isArray(value)) return value
+  if (isCollection(value)) return [...value as Iterable<unknown>]
+  const [json, mask] = [toJsonOf(value), maskOf(Object.getPrototypeOf(value))]
+  return mask !== undefined && isDeepStrictEqual(json, mask.json) ? value : json
+}
+
+/** Finds `this.#name` unless it is called, or the helper that a compiler writes for that. */
+const privateField =
+  /\.#([\p{ID_Continue}$]+)(?![\p{ID_Continue}$(])|(?:_classPrivateField|_class_private_field|__private[GS]et)\w*\)?\((?:this, ?)?_?([\w$]+)/gu
+
+/** Only the source of a class or a method shows its private fields. */
+const privateFieldsIn = (code: unknown): ReadonlyArray<string> =>
+  typeof code === "function"
+    ? Array.from(Function.prototype.toString.call(code).matchAll(privateField), (it) => it[1] ?? it[2])
+    : []
+
+const privateFieldsOf = memoize((prototype: object): ReadonlyArray<string> => {
+  const parent: object | null = Object.getPrototypeOf(prototype)
+  return [...new Set(privateFieldsIn(prototype.constructor)), ...parent === null ? [] : privateFieldsOf(parent)]
+})
+
+/** The private fields that a class's `toJSON` doesn't read. Many leave the reading to `toString`. */
+const fieldsBesideJsonOf = memoize((prototype: object): ReadonlyArray<string> => {
+  const { toJSON, toString } = prototype as PlainObject
+  const shown = [toJSON, ...String(toJSON).includes("toString") ? [toString] : []].flatMap(privateFieldsIn)
+  return privateFieldsOf(prototype).filter((name) => !shown.includes(name))
+})
+
+/** The getters of an instance that give a primitive. Any other may lead to new instances without end. */
+const gettersOf = (instance: object): PlainObject => {
+  const found: PlainObject = {}
+  for (let it = Object.getPrototypeOf(instance); it !== null; it = Object.getPrototypeOf(it)) {
+    for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(it))) {
+      try {
+        const part: unknown = get?.call(instance)
+        if (get !== undefined && Object(part) !== part) found[name] ??= part
+      } catch {
+        // A getter that throws shows nothing.
+      }
+    }
+  }
+  return found
+}
+
+export interface Evidence {
+  /** The data to compare. */
+  readonly shown: unknown
+  /** Whether `shown` is not made of the instance's public fields, so that it may leave out some of them. */
+  readonly isSummary?: boolean
+  /** Whether two instances with equal data may still differ. */
+  readonly mayHideMore?: boolean
+}
+
+export const evidenceOf = (value: object): Evidence => {
+  const tag = tagOf(value)
+  if (tag === "RegExp" || tag === "URL") return { shown: String(value) }
+  if (tag === "Error") return { shown: { ...value, message: (value as Error).message, cause: (value as Error).cause } }
+  if (isPlain(value)) return { shown: value }
+  const [content, prototype] = [contentOf(value), Object.getPrototypeOf(value)]
+  if (content !== value) {
+    const others = isCollection(value) ? [] : fieldsBesideJsonOf(prototype)
+    const getters = others.length === 0 ? {} : gettersOf(value)
+    return { shown: [content, getters], isSummary: true, mayHideMore: others.some((it) => !Object.hasOwn(getters, it)) }
+  }
+  return privateFieldsOf(prototype).length > 0
+    ? { shown: { ...gettersOf(value), ...value }, mayHideMore: true }
+    : { shown: { ...value }, mayHideMore: !ArrayBuffer.isView(value) && Object.keys(value).length === 0 }
+}
