@@ -241,13 +241,18 @@ export class EntryWriter {
     if (batching === undefined || fields?.deliverAtTime !== undefined || fields?.replicateTo !== undefined) {
       return "alone"
     }
-    // Don't mix keys in an encrypted batch. Compaction can't decrypt it, so it would drop the whole batch once the
-    // first message's key gets a newer value.
-    if (this.encryption !== undefined && fields?.partitionKey !== undefined && batching.byKey !== true) return "alone"
     return size + encodedSize(fields) + this.allowance > this.maxMessageSize ||
         (this.settings.maxMessageSize !== undefined && size > this.settings.maxMessageSize)
       ? "alone"
       : "batch"
+  }
+
+  /**
+   * Whether a message must be the only one of its batch. Compaction can't decrypt a batch, so it would drop all of it once the first
+   * message's key gets a newer value. Such a batch is an ordinary message on the wire, and is cheaper to send than an unbatched one.
+   */
+  isSolitary(fields: Fields | undefined): boolean {
+    return this.encryption !== undefined && fields?.partitionKey !== undefined && this.settings.batching?.byKey !== true
   }
 
   /**

@@ -62,7 +62,8 @@ export class OpenBatch {
     const { fields } = item
     const isNewKey = this.endsAtNewKey && !haveSameKey(fields, this.first)
     if (
-      !isNewKey && dataKey === this.dataKey && transaction === this.transaction &&
+      !isNewKey && !this.deps.entries.isSolitary(fields) && dataKey === this.dataKey &&
+      transaction === this.transaction &&
       fields?.schema === this.first?.schema &&
       this.container.hasRoomFor(payloadOf(item).length, encodedSize(fields), maxMessageSize - allowance, fields)
     ) return
@@ -75,11 +76,12 @@ export class OpenBatch {
 
   /** Adds the next message of a send group to the batch. The message's memory must already be reserved. */
   add(group: SendGroup, sequenceId: number): void {
+    const isSolitary = this.deps.entries.isSolitary(group.item(group.next).fields)
     this.state.limits.takeSlot()
     if (this.container.count === 0) this.serial = group.serial
     this.container.add(group, group.next, this.state.sequenceIds.take(sequenceId))
     group.releaseBytes(group.next++)
-    if (this.container.isFull) this.flush()
+    if (this.container.isFull || isSolitary) this.flush()
   }
 
   /** Adds a single send that bypassed the wait queue. Its memory must already be reserved. */
