@@ -386,10 +386,13 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
   it("a handler's transaction waits for an outbox's send that it hasn't awaited, and fails with it", async () => {
     const { count, inbox, outbox } = await setUp()
     await inbox.once((_, { db }) => void outbox.send(db, "a"))(withId("1"), context)
-    await inbox.once((_, { db }) => void outbox.send(drizzle(db), "b"))(withId("2"), context)
+    const inTurn = async (db: Parameters<typeof outbox.send>[0]) => {
+      for (const value of ["b", "c", "d"]) await outbox.send(db, value)
+    }
+    await inbox.once((_, { db }) => void inTurn(drizzle(db)))(withId("2"), context)
     const refused = inbox.once((_, { db }) => void outbox.send(db, 1 as never).catch(() => {}))
     await expect(refused(withId("3"), context)).rejects.toMatchObject({ reason: { _tag: "EncodeError" } })
-    assert.deepStrictEqual([await count("pulsar_outbox"), await count(inboxIds)], [2, 2])
+    assert.deepStrictEqual([await count("pulsar_outbox"), await count(inboxIds)], [4, 2])
   })
 
   it("a handler's context keeps its signal in a spread, a derived object and a proxy", async () => {

@@ -3,6 +3,7 @@
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
+import { setImmediate } from "node:timers/promises"
 import type { Message } from "../../Message.ts"
 import { invalidConfig, notAllowed } from "../../PulsarError.ts"
 import { controlsTransaction } from "../../Sql/transactionControl.ts"
@@ -54,6 +55,12 @@ const lend = (db: Queryable, hasSucceeded: () => boolean, sends: Set<Promise<unk
   }
   const own = { query, release: () => {}, [unfinishedSends]: sends }
   return new Proxy(db, { get: (_, name) => Reflect.get(Object.hasOwn(own, name) ? own : db, name) })
+}
+
+/** The turn of the event loop lets a caller of these sends begin its next one. */
+const afterAll = async (sends: ReadonlySet<Promise<unknown>>): Promise<void> => {
+  await Promise.all(sends)
+  await setImmediate()
 }
 
 /** A private field would be out of reach for a proxy of the context, or an object that derives from it. */
@@ -142,7 +149,7 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
           const finish = (): Effect.Effect<unknown, unknown> =>
             sends.size === 0
               ? Effect.succeed(hasSucceeded = true)
-              : Effect.flatMap(fromAsync(() => Promise.all(sends)), finish)
+              : Effect.flatMap(fromAsync(() => afterAll(sends)), finish)
           return Effect.flatMap(called, finish)
         })
       )
