@@ -302,7 +302,7 @@ export const json = <A, I>(
  * schema without each such key, and stores only those that change the output or take the place of a default. To find the latter,
  * it also runs that part with other values for the keys. Declare them to save these runs. Instances are
  * compared by their `toJSON` and by their fields, and a `Redacted` by its content. A `toJSON` that gives a constant mask doesn't count. If an
- * instance has neither, or has a private field that its `toJSON` doesn't read and no getter of that name shows, the codec may
+ * instance has neither, or has a private field that its `toJSON` doesn't read and no getter shows, the codec may
  * be unable to tell. The send then fails and names the key. The keys of a record, and those within a declared field of any type,
  * count as declared. A key that a transform renames is stored as it was given.
  *
@@ -352,7 +352,10 @@ export const json = <A, I>(
  * - A key whose field a transform drops behind a preprocessor is stored all the same, if that field has a default and refuses
  *   a similar value, as an enum does. It is also stored if a check reads it, or if the output holds a function or an instance that can't be
  *   compared.
- * - A declared key that a preprocessor removes is left out. It is stored with ArkType, and with valibot or `z.codec` if its field has a default.
+ * - A declared key that a preprocessor removes is left out, with the same exceptions. It is also stored with ArkType, and with valibot or
+ *   `z.codec` if its field has a default.
+ * - The codec doesn't see what an instance with public fields keeps in a `WeakMap`. Make a key that only such content depends on required.
+ * - A default that is always the same instance with a `toJSON` is left out, so each consumer makes it.
  * - If a transform reads a key of one item of a list, that key is stored for all items.
  * - A preprocessor runs once more for each text, number or boolean that it moves to another name at the top of its value, such
  *   as `client` to `customerId`. It runs three or four times if it is a field of another schema, or if a `refine` of zod 3

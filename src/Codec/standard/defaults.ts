@@ -11,7 +11,7 @@ import { ownField, type PlainObject } from "../plainData.ts"
 import { differencesOf, likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse, type Step } from "./draft.ts"
 import { isPlain, jsonOf, tagOf, writtenOf } from "./json.ts"
-import { isOnlyRespelled } from "./openKeys.ts"
+import { isOnlyRespelled, outputOf } from "./openKeys.ts"
 import { outlineOf } from "./outline.ts"
 import { fieldPath, type Keys, lettersOf, spellingOf, valueAt } from "./paths.ts"
 import { hasStoppedVarying, mapLeaves, probe, wrongValue } from "./probes.ts"
@@ -56,8 +56,14 @@ export const readerOf = (shape: Shape): AnySchema =>
     : shape.schema
 
 /** Stores an output as its own input, if the schema reads it back. */
-const storeOutput = (shape: Shape, place: Place, output: unknown, draft: Draft): Effect.Effect<boolean> => {
-  const json = jsonOf(output)
+const storeOutput = (
+  shape: Shape,
+  place: Place,
+  output: unknown,
+  draft: Draft,
+  isVarying = false
+): Effect.Effect<boolean> => {
+  const json = jsonOf(output, isVarying)
   return json === undefined ? Effect.succeed(false) : Effect.mapEager(read(readerOf(shape), json), (it) => {
     const isStored = it.problem === undefined && likenessOf(output, it.value) === "same"
     if (isStored) draft.set(place, json)
@@ -96,6 +102,7 @@ export const storeDefault = Effect.fnUntracedEager(
     } else if (output === undefined && (yield* storeOutput(shape, place, value, draft))) return false
     const again = yield* made(shape)
     if (!varies(value, again)) return false
+    if (!shape.isInput && (yield* storeOutput(shape, place, value, draft, true))) return false
     return yield* refuse((likenessOf(value, again) === "unknown" ? incomparable : unstorable)(draft.pathOf(place)))
   }
 )
@@ -109,7 +116,7 @@ export const storeFallback = Effect.fnUntracedEager(function*(shape: FallbackSha
   if (first.problem !== undefined || second.problem !== undefined || first.value === undefined) return
   const isVarying = varies(first.value, second.value)
   if (json !== undefined && !isVarying) return
-  if (!(yield* storeOutput(shape, place, first.value, draft)) && isVarying) {
+  if (!(yield* storeOutput(shape, place, first.value, draft, isVarying)) && isVarying) {
     yield* refuse(unstorable(draft.pathOf(place)))
   }
 })
@@ -119,6 +126,7 @@ export const storeResult = Effect.fnUntracedEager(function*(shape: Shape, place:
   if (yield* storeOutput(shape, place, output, draft)) return
   const again = yield* read(readerOf(shape), undefined)
   if (again.problem !== undefined || !varies(output, again.value)) return
+  if (yield* storeOutput(shape, place, output, draft, true)) return
   const message = unstorable(draft.pathOf(place))
   if (varyingIn(shape).length > 0) yield* refuse(message)
   else if (likenessOf(output, again.value) !== "unknown") draft.doubts.warn(message)
@@ -272,7 +280,11 @@ const checkTimes = (shape: TransformShape, place: Place, additions: ReadonlyArra
 /** Stores the additions if the output stays the same. */
 const trial = Effect.fnUntracedEager(
   function*(shape: TransformShape, place: Place, output: unknown, group: ReadonlyArray<Addition>, draft: Draft) {
-    const jsons = group.map((it) => jsonOf(it.value))
+    let jsons = group.map((it) => jsonOf(it.value))
+    if (jsons.includes(undefined)) {
+      const other = yield* outputOf(shape, place)
+      jsons = group.map(({ keys, value }) => jsonOf(value, varies(value, valueAt(other, keys))))
+    }
     if (jsons.includes(undefined)) return false
     const before = group.map((it) => it.place.json)
     const restore = () => group.forEach((it, i) => draft.setOnTrial(it.place, before[i]))

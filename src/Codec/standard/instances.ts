@@ -42,27 +42,37 @@ const privateField =
   /\.#([\p{ID_Continue}$]+)(?![\p{ID_Continue}$(])|(?:_classPrivateField|_class_private_field|__private[GS]et)\w*\)?\((?:this, ?)?_?([\w$]+)/gu
 
 /** Only the source of a class or a method shows its private fields. */
-const privateFieldsIn = (code: unknown): ReadonlyArray<string> =>
-  typeof code === "function"
-    ? Array.from(Function.prototype.toString.call(code).matchAll(privateField), (it) => it[1] ?? it[2])
-    : []
+const sourceOf = (code: unknown): string => typeof code === "function" ? Function.prototype.toString.call(code) : ""
 
-const privateFieldsOf = memoize((prototype: object): ReadonlyArray<string> => {
-  const parent: object | null = Object.getPrototypeOf(prototype)
-  return [...new Set(privateFieldsIn(prototype.constructor)), ...parent === null ? [] : privateFieldsOf(parent)]
-})
+const privateFieldsIn = (source: string): ReadonlyArray<string> =>
+  Array.from(source.matchAll(privateField), (it) => it[1] ?? it[2])
 
-/** The private fields that a class's `toJSON` doesn't read. Many leave the reading to `toString`. */
-const fieldsBesideJsonOf = memoize((prototype: object): ReadonlyArray<string> => {
+const prototypesFrom = (prototype: object | null): ReadonlyArray<object> =>
+  prototype === null ? [] : [prototype, ...prototypesFrom(Object.getPrototypeOf(prototype))]
+
+const privateFieldsOf = memoize((prototype: object): ReadonlyArray<string> =>
+  prototypesFrom(prototype).flatMap(({ constructor }) => {
+    const source = sourceOf(constructor)
+    const ofClass = Array.from(source.matchAll(/\bstatic\s+#([\p{ID_Continue}$]+)/gu), (it) => it[1])
+    return [...new Set(privateFieldsIn(source)).difference(new Set(ofClass))]
+  })
+)
+
+/** For each private field that a class's `toJSON` doesn't read, the getters that do. Many leave the reading to `toString`. */
+const gettersBesideJsonOf = memoize((prototype: object): ReadonlyArray<ReadonlyArray<string>> => {
   const { toJSON, toString } = prototype as PlainObject
-  const shown = [toJSON, ...String(toJSON).includes("toString") ? [toString] : []].flatMap(privateFieldsIn)
-  return privateFieldsOf(prototype).filter((name) => !shown.includes(name))
+  const usesText = /toString|String\(this\)|\$\{this\}/.test(sourceOf(toJSON))
+  const shown = privateFieldsIn(sourceOf(toJSON) + (usesText ? sourceOf(toString) : ""))
+  const members = prototypesFrom(prototype).flatMap((it) => Object.entries(Object.getOwnPropertyDescriptors(it)))
+  return privateFieldsOf(prototype).filter((field) => !shown.includes(field)).map((field) =>
+    members.filter(([, { get }]) => privateFieldsIn(sourceOf(get)).includes(field)).map(([name]) => name)
+  )
 })
 
 /** The getters of an instance that give a primitive. Any other may lead to new instances without end. */
 const gettersOf = (instance: object): PlainObject => {
   const found: PlainObject = {}
-  for (let it = Object.getPrototypeOf(instance); it !== null; it = Object.getPrototypeOf(it)) {
+  for (const it of prototypesFrom(Object.getPrototypeOf(instance))) {
     for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(it))) {
       try {
         const part: unknown = get?.call(instance)
@@ -91,9 +101,13 @@ export const evidenceOf = (value: object): Evidence => {
   if (isPlain(value)) return { shown: value }
   const [content, prototype] = [contentOf(value), Object.getPrototypeOf(value)]
   if (content !== value) {
-    const others = isCollection(value) ? [] : fieldsBesideJsonOf(prototype)
+    const others = isCollection(value) ? [] : gettersBesideJsonOf(prototype)
     const getters = others.length === 0 ? {} : gettersOf(value)
-    return { shown: [content, getters], isSummary: true, mayHideMore: others.some((it) => !Object.hasOwn(getters, it)) }
+    return {
+      shown: [content, getters],
+      isSummary: true,
+      mayHideMore: !others.every((names) => names.some((it) => Object.hasOwn(getters, it)))
+    }
   }
   return privateFieldsOf(prototype).length > 0
     ? { shown: { ...gettersOf(value), ...value }, mayHideMore: true }

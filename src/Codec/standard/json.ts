@@ -162,7 +162,20 @@ export const writtenOf = (value: unknown): Omit<Written, "text"> | undefined => 
   }
 }
 
-export const jsonOf = (value: unknown): unknown => typeof value === "string" ? value : writtenOf(value)?.json
+/** Whether a `toJSON` of the application would write a part of the value. */
+const usesToJson = (value: unknown): boolean =>
+  typeof value === "object" && value !== null && tagOf(value) !== "Date" &&
+  (typeof (value as PlainObject).toJSON === "function" || Object.values(value).some(usesToJson))
+
+/**
+ * The JSON that may stand for an output. A `toJSON` may give a mask that reads back as an equal mask, so it is used only for a value
+ * that `isVarying`, which consumers can't make by themselves.
+ */
+export const jsonOf = (value: unknown, isVarying = false): unknown => {
+  if (typeof value === "string") return value
+  const json = writtenOf(value)?.json
+  return json === undefined || isVarying || !usesToJson(value) ? json : undefined
+}
 
 /** Copies written data. The result is that of `readJson` for its text, which is slower. */
 export const copyJson = (json: unknown): unknown => {

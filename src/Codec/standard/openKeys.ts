@@ -16,6 +16,7 @@ import {
   defaultedFieldsOf,
   hasStoppedVarying,
   holdsResemblance,
+  isShifted,
   looseDefaultsOf,
   probe,
   resemblesDefault,
@@ -154,15 +155,23 @@ export const tryChange = Effect.fnUntracedEager(
         for (const key in fields) setOwn(holder, key, fields[key])
       }
     }
+    const run = (isChanged: boolean) => {
+      if (isChanged) apply()
+      else restore()
+      return outputOf(shape, top)
+    }
     for (let round = 1;; round++) {
-      apply()
-      const changed = yield* outputOf(shape, top)
+      const changed = yield* run(true)
       if (likenessOf(output, changed, output, "all") === "same") return "same"
       restore()
       if (changed === invalid) return "refused"
       const again = yield* outputOf(shape, top)
       let likeness = likenessOf(output, changed, again, "all")
       if (likeness === "same") {
+        if (yield* isShifted(output, changed, run)) {
+          restore()
+          return "different"
+        }
         apply()
         if (!(yield* hasStoppedVarying(shape, top, output, changed, again))) return "same"
         restore()

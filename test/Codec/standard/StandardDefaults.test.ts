@@ -27,9 +27,21 @@ import {
 describe("a default of a Standard Schema that varies", () => {
   const id = z.uuid().default(randomUUID)
   const rename = ({ event_id, ...rest }: any) => ({ eventId: event_id, ...rest })
+  class Id {
+    readonly #text: string
+    constructor(text: string = randomUUID()) {
+      this.#text = text
+    }
+    toJSON() {
+      return this.#text
+    }
+  }
+  const instance = z.string().transform((it) => new Id(it)).default(() => new Id())
   const valibotId = v.nullish(v.string(), () => randomUUID())
 
   it.each<[string, AnySchema, unknown?]>([
+    ["as an instance", z.object({ event_id: instance })],
+    ["as an instance after a preprocessor", z.preprocess((it) => it, z.object({ event_id: instance }))],
     ["beside a class", z.object({ event_id: id, price }), clean],
     ["before a transform", z.object({ event_id: z.number().default(Date.now).transform((ms) => new Date(ms)) })],
     ["renamed", z.object({ event_id: id }).transform(rename)],

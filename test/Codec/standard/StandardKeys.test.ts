@@ -310,21 +310,46 @@ describe("a class whose toJSON hides its content", () => {
     })
   })
 
+  it("is not stored in place of a default, although its mask shows a part", async () => {
+    class Card {
+      readonly #digits: string
+      constructor(digits: string) {
+        this.#digits = digits
+      }
+      reveal() {
+        return this.#digits
+      }
+      toJSON() {
+        return `****${this.#digits.slice(-4)}`
+      }
+    }
+    const [digits, card] = ["4242424242424242", z.string().transform((it) => new Card(it))]
+    const fields = [card.prefault(digits), card.default(() => new Card(digits)), card.catch(() => new Card(digits))]
+    for (const object of fields.map((card) => z.object({ card }))) {
+      for (const schema of [object, z.preprocess(camelCase, object)]) {
+        const { error, text } = await send(schema, {})
+        assert.isUndefined(error)
+        assert.strictEqual(schema.parse(JSON.parse(text!)).card.reveal(), digits)
+      }
+    }
+  })
+
   it("is told from one whose toJSON and getters show each private field", async () => {
     class Amount {
       readonly #digits: unknown
-      readonly #currency = "EUR"
+      static readonly #euro = "EUR"
+      readonly #code = Amount.#euro
       constructor(digits: unknown) {
         this.#digits = digits
       }
       get currency() {
-        return this.#currency
+        return this.#code
       }
       toString() {
         return `${this.#digits}`
       }
       toJSON() {
-        return this.toString()
+        return `${this}`
       }
     }
     const schema = priced.loose().transform((it) => [new Amount(it.price), new URL("https://example.com")])

@@ -243,6 +243,37 @@ describe("a transform after a preprocessor", () => {
     }
   })
 
+  it.for<[string, (millis: number) => unknown]>([
+    ["a number", (it) => it],
+    ["a Date", (it) => new Date(it)],
+    ["a text", (it) => new Date(it).toISOString()]
+  ])("gets a key that moves the current time, although the clock ticks: %s", async ([, timeOf], { onTestFinished }) => {
+    vi.useFakeTimers({ toFake: ["Date"] })
+    onTestFinished(() => void vi.useRealTimers())
+    const random = seeded(1)
+    const expiring = ({ ttlMs = 1000 }: any) => {
+      vi.advanceTimersByTime(random(2))
+      return { expiresAt: timeOf(Date.now() + ttlMs) }
+    }
+    for (const object of [
+      z.object({ ttlMs: z.number().optional() }),
+      z.object({ ttlMs: z.number().default(1000) }),
+      z.looseObject({})
+    ]) {
+      const schema = z.preprocess(camelCase, object).transform(expiring)
+      for (let i = 0; i < 30; i++) {
+        const value = { ttl_ms: i % 2 === 0 ? 60_000 : 100 }
+        assert.deepInclude(await send(schema, { ...value, passwordHash }), { text: JSON.stringify(value) })
+      }
+    }
+  })
+
+  it("keeps a key out of the message beside a random number", async () => {
+    const random = seeded(1)
+    const schema = z.preprocess(camelCase, user.loose()).transform(({ userId }) => ({ userId, n: random(1e6) }))
+    for (let i = 0; i < 200; i++) assert.notInclude((await send(schema, snakeRow)).text, passwordHash)
+  })
+
   it("keeps a key out of the message beside a random flag", async () => {
     const random = seeded(1)
     const isSampled = z.boolean().default(() => random(2) === 0)
