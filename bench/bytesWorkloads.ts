@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import type { Admin } from "../test/pulsar/admin.ts"
 import { buildFolder, type Settings } from "./clients.ts"
-import { type Client, type Command, inTurns, Results, runDriver } from "./table.ts"
+import { type Client, type Command, Results, runDriver, takeTurns } from "./table.ts"
 
 interface Workload {
   readonly name: string
@@ -82,10 +82,7 @@ const floors = [{ label: "no client", way: "stream" }, { label: "a bare socket",
 const payload = join(buildFolder, "payload")
 
 const driversOf = async ({ choose, clients }: Settings, workload: Workload): Promise<ReadonlyArray<Client>> => {
-  const calling = (call: string) => ({ command, label }: Client) => ({
-    label,
-    command: [...command, "--variant", call]
-  })
+  const calling = (call: string) => (client: Client) => ({ ...client, command: [...client.command, "--variant", call] })
   // Installing the addon can take minutes, so it is left until a row needs it.
   const addonRows = choose((workload.addon ?? []).map((call) => ({ label: `addon, \`${call}\``, call })))
   const addon = addonRows.length === 0 ? undefined : await clients.addon()
@@ -103,7 +100,7 @@ const madeUpTopic = ({ mode, size }: Workload) =>
 
 /** Without `broker` the URL is that of the stub broker. `prefix` goes in front of each driver's command. */
 export const compareBytes = async (settings: Settings, url: string, broker: Admin | undefined, prefix: Command) => {
-  const { choose, clients, only, rounds, scale } = settings
+  const { choose, clients, only, scale } = settings
   writeFileSync(payload, randomBytes(Math.max(...workloads.map(({ size }) => size))))
   for (const workload of workloads.filter(({ name }) => only.test(name))) {
     const { javaWarmup, maxPending = settings.maxPending, mode, name, poolMessages, size } = workload
@@ -134,9 +131,11 @@ export const compareBytes = async (settings: Settings, url: string, broker: Admi
       await runDriver([...filler.command, ...flagsOf(filler, mode.replace("consume", "produce"))])
     }
     const results = new Results()
-    for (const { command, flags, label } of inTurns(rows, rounds)) {
-      await results.measure(label, [...prefix, ...command, ...flags()])
-    }
+    await takeTurns(
+      rows,
+      settings,
+      ({ command, flags, label }) => results.measure(label, [...prefix, ...command, ...flags()])
+    )
     await broker?.deleteTopic(topic, true)
     results.print(name, count)
   }

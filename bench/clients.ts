@@ -45,6 +45,8 @@ export interface Settings {
   /** Keeps the rows whose labels `--clients` matches. */
   readonly choose: <Row extends { readonly label: string }>(rows: ReadonlyArray<Row>) => ReadonlyArray<Row>
   readonly rounds: number
+  /** Whether a row and those of the other checkouts share one core at the same time. */
+  readonly together: boolean
   /** A factor for the counts of messages. */
   readonly scale: number
   readonly maxPending: number
@@ -80,8 +82,8 @@ const buildGo = async (folder: string): Promise<string> => {
   return program
 }
 
-/** `checkouts` must be built. Each gets a copy of the drivers, so that `effect-pulsar` names its own code. */
-export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Clients> => {
+/** `checkouts` must be built. Each gets a copy of the drivers, so that `effect-pulsar` names its own code. `prefix` goes in front of their commands. */
+export const buildClients = async (checkouts: ReadonlyArray<string>, prefix: Command = []): Promise<Clients> => {
   mkdirSync(buildFolder, { recursive: true })
   await run("npm", ["run", "-s", "bench:build"], { cwd: root })
   const drivers = join(buildFolder, "drivers")
@@ -103,11 +105,13 @@ export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Cl
       return args === undefined ? [] : [{ label: "Java", command: [javaCommand(), ...args, "ScalableService"] }]
     },
     own: (driver, label) => {
-      const node = [process.execPath, ...driver === "scale" ? ["--expose-gc"] : []]
+      const node = [...prefix, process.execPath, ...driver === "scale" ? ["--expose-gc"] : []]
+      const twin = label ?? "effect-pulsar"
       return [
-        { label: label ?? "effect-pulsar", command: [...node, join(drivers, `${driver}.js`)] },
+        { label: twin, twin, command: [...node, join(drivers, `${driver}.js`)] },
         ...others.map(({ folder, name }) => ({
           label: label === undefined ? name : `${label}, ${name}`,
+          twin,
           command: [...node, join(folder, `${driver}.js`)]
         }))
       ]

@@ -27,7 +27,8 @@ const { values: args } = parseArgs({
     "max-pending": { type: "string", default: "1000" },
     url: { type: "string" },
     "admin-url": { type: "string" },
-    beside: { type: "string", multiple: true, default: [] }
+    beside: { type: "string", multiple: true, default: [] },
+    together: { type: "boolean", default: false }
   }
 })
 
@@ -36,22 +37,23 @@ if ((serviceUrl === undefined) !== (adminUrl === undefined)) {
   throw new Error("give both --url and --admin-url, or neither")
 }
 
-const tables = args.tables.split(",")
-const labels = new RegExp(args.clients)
-const settings: Settings = {
-  clients: await buildClients(args.beside),
-  only: new RegExp(args.only),
-  choose: (rows) => rows.filter(({ label }) => labels.test(label)),
-  rounds: Number(args.rounds),
-  scale: Number(args.scale),
-  maxPending: Number(args["max-pending"])
-}
-
 const canPin = availableParallelism() > 1 && await exec("taskset", ["-c", "1", "true"]).then(
   ({ code }) => code === 0,
   () => false
 )
 const onCore = (core: number): Command => canPin ? ["taskset", "-c", String(core)] : []
+
+const tables = args.tables.split(",")
+const labels = new RegExp(args.clients)
+const settings: Settings = {
+  clients: await buildClients(args.beside, args.together ? onCore(1) : []),
+  only: new RegExp(args.only),
+  choose: (rows) => rows.filter(({ label }) => labels.test(label)),
+  rounds: Number(args.rounds),
+  together: args.together,
+  scale: Number(args.scale),
+  maxPending: Number(args["max-pending"])
+}
 
 const compareOnStub = async (stubBroker: string) => {
   const [program, ...rest] = [...onCore(0), stubBroker, "-port", "0"]

@@ -6,10 +6,10 @@ import { admin } from "../test/pulsar/admin.ts"
 import type { RunningBroker } from "../test/pulsar/broker.ts"
 import { keepingNamespace, ofPulsar5 } from "../test/scalable/broker.ts"
 import type { Settings } from "./clients.ts"
-import { inTurns, Results } from "./table.ts"
+import { Results, takeTurns } from "./table.ts"
 
 export const compareSegments = async (
-  { choose, clients, rounds, scale }: Settings,
+  { choose, clients, scale, ...turns }: Settings,
   { adminUrl, serviceUrl }: Pick<RunningBroker, "adminUrl" | "serviceUrl">
 ) => {
   const broker = await ofPulsar5(serviceUrl, adminUrl)
@@ -23,7 +23,7 @@ export const compareSegments = async (
     ...own("4 segments", true, true),
     ...own("4 segments, batches by bucket", true, false)
   ])
-  for (const { byKey, command, isScalable, label } of inTurns(drivers, rounds)) {
+  await takeTurns(drivers, turns, async ({ byKey, command, isScalable, label }) => {
     const topic = `${isScalable ? "topic" : "persistent"}://${keepingNamespace}/bench-${randomUUID()}`
     await (isScalable ? broker.createScalable : broker.createPartitionedTopic)(topic, 4)
     for (const [mode, result] of results) {
@@ -31,7 +31,7 @@ export const compareSegments = async (
       await result.measure(label, [...command, serviceUrl, topic, mode + kind, "json", String(count)])
     }
     await (isScalable ? broker.deleteScalable(topic, true) : admin(adminUrl).deleteTopic(topic, true))
-  }
+  })
   for (const [mode, result] of results) result.print(`${mode} JSON by key`, count)
   for (const label of ["4 segments", "4 segments, batches by bucket"]) {
     const ratios = results.map(([mode, result]) => `${result.cpuRatio(label, "4 partitions")} to ${mode}`)

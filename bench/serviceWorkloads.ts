@@ -7,7 +7,7 @@ import { join } from "node:path"
 import { admin } from "../test/pulsar/admin.ts"
 import type { RunningBroker } from "../test/pulsar/broker.ts"
 import { buildFolder, type Clients, type Settings } from "./clients.ts"
-import { type Client, type Command, inTurns, Results, runDriver } from "./table.ts"
+import { type Client, type Command, Results, runDriver, takeTurns } from "./table.ts"
 
 const workloads = [
   { name: "JSON", format: "json", count: 400_000, kind: "" },
@@ -37,7 +37,7 @@ const withBothApis = (clients: Clients) => [
 type Turn = (label: string, command: Command) => Promise<void>
 
 /** In each round a client fills a new topic, and reads it. */
-export const compareServices = async ({ choose, clients, only, rounds, scale }: Settings, broker: RunningBroker) => {
+export const compareServices = async ({ choose, clients, only, scale, ...turns }: Settings, broker: RunningBroker) => {
   const api = admin(broker.adminUrl)
   for (const { format, kind, name, ...workload } of workloads.filter(({ name }) => only.test(name))) {
     const count = Math.ceil(workload.count * scale)
@@ -75,7 +75,7 @@ export const compareServices = async ({ choose, clients, only, rounds, scale }: 
       ...kind === "" || kind === "-traced" ? [{ label: "no client", command: floor, turn: produceAndConsume }] : [],
       ...kind === "" ? [{ label: "no client, `Effect.gen`", command: floor, turn: consumeWithGen }] : []
     ]
-    for (const { command, label, turn } of inTurns(choose(rows), rounds)) await turn(label, command)
+    await takeTurns(choose(rows), turns, ({ command, label, turn }) => turn(label, command))
     for (const [mode, result] of Object.entries(results)) result.print(`${mode} ${name}`, count)
   }
 }
@@ -116,7 +116,7 @@ const oneTopicWorkloads: ReadonlyArray<OneTopic> = [
 
 /** All clients use the same topic, so they read the same entries. */
 export const compareOnOneTopic = async (
-  { choose, clients, only, rounds, scale }: Settings,
+  { choose, clients, only, scale, ...turns }: Settings,
   { adminUrl, serviceUrl }: RunningBroker
 ) => {
   const api = admin(adminUrl)
@@ -137,9 +137,11 @@ export const compareOnOneTopic = async (
       ])
     }
     const results = new Results()
-    for (const { command, label, mode } of inTurns(rows, rounds)) {
-      await results.measure(label, [...command, ...argsOf(mode, count)])
-    }
+    await takeTurns(
+      rows,
+      turns,
+      ({ command, label, mode }) => results.measure(label, [...command, ...argsOf(mode, count)])
+    )
     await api.deleteTopic(topic, true)
     results.print(name, count)
   }

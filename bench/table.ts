@@ -8,6 +8,8 @@ export type Command = ReadonlyArray<string>
 export interface Client {
   readonly label: string
   readonly command: Command
+  /** The same for the rows that differ only in the checkout. */
+  readonly twin?: string
 }
 
 export interface Figures {
@@ -19,6 +21,16 @@ export interface Figures {
 /** Lists the rows once for each round. Each round starts one row later, so that no row always has the first turn. */
 export const inTurns = <Row>(rows: ReadonlyArray<Row>, rounds: number): ReadonlyArray<Row> =>
   Array.from({ length: rounds }, (_, round) => rows.map((_, i) => rows[(round + i) % rows.length])).flat()
+
+/** Runs the rows in turns. With `together`, twins run at the same time, so that the machine's changing speed affects them alike. */
+export const takeTurns = async <Row extends Client>(
+  rows: ReadonlyArray<Row>,
+  { rounds, together }: { readonly rounds: number; readonly together: boolean },
+  turn: (row: Row) => Promise<void>
+): Promise<void> => {
+  const groups = [...Map.groupBy(rows, (row) => together ? row.twin ?? row : row).values()]
+  for (const group of inTurns(groups, rounds)) await Promise.all(group.map(turn))
+}
 
 /** Undefined when the driver fails. */
 export const runDriver = async ([program, ...args]: Command): Promise<Figures | undefined> => {
