@@ -7,6 +7,7 @@
  *
  * The list is linked, and is indexed only at a search. A Set that gets and loses every message would keep handled ones in memory.
  */
+import { Fifo } from "../../internal/fifo.ts"
 import { type EntryId, keyOf, type MessageId } from "../../MessageId.ts"
 import { isUnsettled, State } from "./messageState.ts"
 
@@ -89,6 +90,8 @@ export class Outstanding<M extends Listed> {
    * with one worker lists nothing.
    */
   private unlisted: M | undefined
+  /** In the same way, the messages that Streams have emitted last. They are older than `unlisted`. */
+  private readonly unlistedEmitted = new Fifo<M>()
   private readonly index = new Map<string, ReadonlyArray<OutstandingMessage<M>>>()
   private lastDeliveriesUntilRefresh = firstRefreshAfter
   private readonly placeAll: () => void
@@ -103,7 +106,7 @@ export class Outstanding<M extends Listed> {
   /** The oldest first. */
   get all(): ReadonlyArray<OutstandingMessage<M>> {
     this.placeAll()
-    this.listRunning()
+    this.listDeferred()
     const all: Array<OutstandingMessage<M>> = []
     for (let one = this.newest; one !== undefined; one = one.previous) all.push(one)
     return all.reverse()
@@ -111,7 +114,7 @@ export class Outstanding<M extends Listed> {
 
   /** The listed messages of one delivery of an entry. */
   ofEntry(entry: ListedEntry): ReadonlyArray<OutstandingMessage<M>> {
-    this.listRunning()
+    this.listDeferred()
     return [entry.listed, ...entry.moreListed?.values() ?? []].filter((one) => one !== undefined)
       .sort((a, b) => a.message.batchIndex - b.message.batchIndex)
   }
@@ -128,7 +131,7 @@ export class Outstanding<M extends Listed> {
   }
 
   private findByKey(key: string): ReadonlyArray<OutstandingMessage<M>> {
-    this.listRunning()
+    this.listDeferred()
     this.indexNewOnes()
     return this.index.get(key)?.filter(({ message }) => stateOf(message) !== State.void) ?? []
   }
@@ -152,7 +155,7 @@ export class Outstanding<M extends Listed> {
   }
 
   onHandlerStarted(message: M): void {
-    this.listRunning()
+    this.listDeferred()
     const one = outstandingOf(message)
     if (one === undefined) return void (this.unlisted = message)
     one.message = message
@@ -169,17 +172,21 @@ export class Outstanding<M extends Listed> {
   }
 
   onEmitted(message: M): void {
-    this.add(message).isInStream = true
+    if (this.unlisted === undefined && outstandingOf(message) === undefined) this.unlistedEmitted.push(message)
+    else this.add(message).isInStream = true
   }
 
   /** Called when a Stream has replaced a message by a smaller copy. A dead letter needs the object that the application got. */
   onShrunk(copy: M): void {
+    this.listDeferred()
     const one = outstandingOf(copy)!
     if (!one.isLast) one.message = copy
   }
 
   /** Called when a Stream no longer tracks a message that it has emitted. */
   onUntracked(message: M): void {
+    if (this.unlistedEmitted.peek() === message) return void this.unlistedEmitted.shift()
+    this.listDeferred()
     const one = outstandingOf(message)!
     one.isInStream = false
     this.removeUnlessNeeded(one)
@@ -225,15 +232,20 @@ export class Outstanding<M extends Listed> {
 
   // ---- the list ------------------------------------------------------------------------------------------------
 
-  private listRunning(): void {
-    const { unlisted } = this
+  private listDeferred(): void {
+    const { unlisted, unlistedEmitted } = this
+    while (unlistedEmitted.length > 0) this.link(unlistedEmitted.shift()!).isInStream = true
     if (unlisted === undefined) return
     this.unlisted = undefined
-    this.add(unlisted).running = [unlisted]
+    this.link(unlisted).running = [unlisted]
   }
 
   private add(message: M): OutstandingMessage<M> {
-    this.listRunning()
+    this.listDeferred()
+    return this.link(message)
+  }
+
+  private link(message: M): OutstandingMessage<M> {
     const known = outstandingOf(message)
     if (known !== undefined) {
       known.message = message
