@@ -64,13 +64,22 @@ export class Loans {
 
   /**
    * A view of `size` bytes, which the caller must fill. The rest of its buffer is cleared, because an application can see it, and it may
-   * have held another client's message. A new buffer has `headroom` more bytes, so that it later fits similar sizes too.
+   * have held another client's message.
    */
-  take(size: number, headroom = size >>> 3): Buffer {
-    const buffer = this.pool.take(size) ?? Buffer.allocUnsafeSlow(size + headroom).buffer
-    this.sizes.set(buffer, size)
+  take(size: number, headroom?: number): Buffer {
+    const buffer = this.takeUncleared(size, headroom)
     new Uint8Array(buffer, size).fill(0)
     return Buffer.from(buffer, 0, size)
+  }
+
+  /**
+   * A buffer of at least `size` bytes, which no application may see. A new one has `headroom` more bytes, so that it later fits similar
+   * sizes too.
+   */
+  takeUncleared(size: number, headroom = size >>> 3): ArrayBufferLike {
+    const buffer = this.pool.take(size) ?? Buffer.allocUnsafeSlow(size + headroom).buffer
+    this.sizes.set(buffer, size)
+    return buffer
   }
 
   /** Whether the view is all that a `take` has returned, so that no other view uses a part of it. */

@@ -72,7 +72,7 @@ const allocate = (size: number): Buffer =>
     ? Buffer.allocUnsafe(size)
     : size < minPooledBytes
     ? Buffer.allocUnsafeSlow(size)
-    : Buffer.from(loans.take(size).buffer)
+    : Buffer.from(loans.takeUncleared(size))
 
 /** Returns a buffer from `BatchWriter.take` to the pool. Call it only when nothing reads the batch any more. */
 export const recycleBatchBuffer = (batch: Uint8Array): void => {
