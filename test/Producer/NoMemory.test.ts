@@ -7,6 +7,7 @@ import { TestClock } from "effect/testing"
 import { Buffer } from "node:buffer"
 import { vi } from "vitest"
 import { Codec, Producer, PulsarClient, Topic } from "../../src/index.ts"
+import { BufferPool } from "../../src/Protocol/bufferPool.ts"
 import { start, topicName } from "../support/memoryClient.ts"
 
 const topic = Topic.make(topicName, { codec: Codec.bytes })
@@ -70,10 +71,15 @@ it.effect("a batch that can't grow is not stored after its sends have failed", (
     const { send } = yield* Effect.provideService(made, PulsarClient.PulsarClient, client)
     const begin = (size: number) => Effect.forkChild(send(new Uint8Array(size)), { startImmediately: true })
     const first = yield* begin(1)
+    // Another test of this process may have left a buffer in the pool.
+    const pool = vi.spyOn(BufferPool.prototype, "take").mockReturnValue(undefined)
     const allocation = vi.spyOn(Buffer, "allocUnsafeSlow").mockImplementationOnce(() => {
       throw new RangeError("Array buffer allocation failed")
     })
-    const second = yield* Effect.ensuring(begin(2_000_000), Effect.sync(() => allocation.mockRestore()))
+    const second = yield* Effect.ensuring(
+      begin(2_000_000),
+      Effect.sync(() => [allocation, pool].forEach((it) => it.mockRestore()))
+    )
     for (const failed of [first, second]) {
       assert.include((yield* Effect.flip(Fiber.join(failed))).message, "allocation failed")
     }
