@@ -25,7 +25,7 @@ import * as EventBuffer from "./Telemetry/eventBuffer.ts"
 
 export type { EncryptionEvent } from "./Encryption/encryptionTelemetry.ts"
 
-export { MetricConvention } from "./internal/metricNames.ts"
+export { MetricConvention } from "./internal/metrics/metricNames.ts"
 
 /**
  * Why a message becomes a dead letter.

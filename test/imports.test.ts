@@ -201,6 +201,6 @@ describe("metrics", () => {
     const direct = [...imports.keys()].filter((file) =>
       readFileSync(`${src}/${file}`, "utf8").includes("Metric.update(")
     )
-    assert.deepStrictEqual(direct, ["internal/metricNames.ts"])
+    assert.deepStrictEqual(direct, ["internal/metrics/metricNames.ts"])
   })
 })

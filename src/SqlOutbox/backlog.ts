@@ -3,8 +3,8 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import { metered } from "../internal/meter.ts"
-import { gauge } from "../internal/metricNames.ts"
+import { metered } from "../internal/metrics/meter.ts"
+import { gauge } from "../internal/metrics/metricNames.ts"
 import * as O from "../options/rules.ts"
 import { defaultLimit, outsideTransaction, within, withoutSpans } from "../Sql/backgroundQuery.ts"
 import { reasonOf } from "../Sql/table.ts"

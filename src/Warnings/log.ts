@@ -9,7 +9,7 @@ import type { Fiber } from "effect/Fiber"
 import * as LogLevel from "effect/LogLevel"
 import { BoundedMap } from "../internal/boundedMap.ts"
 import { cleanCause, type LoggedError, originalOf } from "../internal/errors/loggedError.ts"
-import { counter, updateMetric } from "../internal/metricNames.ts"
+import { counter, updateMetric } from "../internal/metrics/metricNames.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Code } from "./codes.ts"
 

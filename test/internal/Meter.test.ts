@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Context, Metric } from "effect"
-import { Meter } from "../../src/internal/meter.ts"
-import { MetricConvention } from "../../src/internal/metricNames.ts"
+import { Meter } from "../../src/internal/metrics/meter.ts"
+import { MetricConvention } from "../../src/internal/metrics/metricNames.ts"
 
 const histogram = Metric.histogram("h", { boundaries: [1, 10] })
 

@@ -2,7 +2,7 @@
  * Chooses the attribute by which a client's producers and consumers form series, and warns when those become too many.
  */
 import * as Effect from "effect/Effect"
-import { type Attributes, countSeries } from "../../internal/meter.ts"
+import { type Attributes, countSeries } from "../../internal/metrics/meter.ts"
 import * as TopicName from "../../TopicName.ts"
 import { logWarning } from "../../Warnings/log.ts"
 

@@ -9,7 +9,7 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
-import { updaterOf } from "./effectInternals.ts"
+import { updaterOf } from "../effectInternals.ts"
 import { byConvention } from "./metricNames.ts"
 
 export type Attributes = Readonly<Record<string, string>>
