@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 
 type AnyEffect = Effect.Effect<unknown, unknown, unknown>
+/** The argument is `any`, because a function that takes a message is no function of `unknown`. `DirectForm` keeps its exact type. */
 type Call = AnyEffect | ((argument: any) => AnyEffect)
 type DirectForm<C extends Call> = C extends AnyEffect ? () => Effect.Effect<Effect.Success<C>, Effect.Error<C>> : C
 

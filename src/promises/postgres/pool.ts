@@ -252,6 +252,7 @@ export const unfinishedSends = Symbol("effect-pulsar/promises/unfinishedSends")
 export const unfinishedSendsIn = (transaction: SqlTransaction): Set<Promise<unknown>> | undefined =>
   clientOf(transaction)?.[unfinishedSends]
 
+/** Untyped for the same reason as `clientOf`. */
 const queryableOf = (operation: string, transaction: any): Queryable | undefined => {
   if (typeof transaction?.executeQuery !== "function") {
     const db = clientOf(transaction)
