@@ -354,7 +354,8 @@ export const json = <A, I>(
  *   compared.
  * - A declared key that a preprocessor removes is left out, with the same exceptions. It is also stored with ArkType, and with valibot or
  *   `z.codec` if its field has a default.
- * - The codec doesn't see what an instance with public fields keeps in a `WeakMap`. Make a key that only such content depends on required.
+ * - The codec doesn't see what code outside a class keeps about an instance, as in a `WeakMap`. Nor does it see a key that only goes into a
+ *   hash or a cipher with something random. Make such a key required.
  * - A default that is always the same instance with a `toJSON` is left out, so each consumer makes it.
  * - If a transform reads a key of one item of a list, that key is stored for all items.
  * - A preprocessor runs once more for each text, number or boolean that it moves to another name at the top of its value, such

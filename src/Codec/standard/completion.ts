@@ -15,7 +15,7 @@ import { Draft, type Place, refuse, type Step } from "./draft.ts"
 import { halvesOf } from "./halves.ts"
 import { copyJson, hasJson, isPlain, type Written } from "./json.ts"
 import { candidatesOf, checkRivals, firstFit } from "./memberChoice.ts"
-import { addKeysOf, invalid, isOnlyRespelled, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
+import { addKeysOf, isOnlyRespelled, type OpenKey, settleKeys } from "./openKeys.ts"
 import { partAt } from "./paths.ts"
 import { completeAtOnce, type Completed, outputAsInput } from "./preprocessing.ts"
 import { holdsResemblance, looseDefaultsOf } from "./probes.ts"
@@ -34,6 +34,7 @@ import {
   viewOf
 } from "./shape.ts"
 import { shapeOf } from "./shapeReading.ts"
+import { invalid, outputOf } from "./trials.ts"
 import { mayDiscard, mayDropPrepared, removeDiscardedKeys, removeUnusedKeys } from "./unusedKeys.ts"
 import { read, type Validate, type Verdict } from "./validation.ts"
 

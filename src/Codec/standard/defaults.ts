@@ -8,13 +8,14 @@ import * as Effect from "effect/Effect"
 import { isObjectOrArray, isPromiseLike } from "effect/Predicate"
 import { memoize } from "../effectSchema/members.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
+import { hasEffect } from "./chance.ts"
 import { differencesOf, likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse, type Step } from "./draft.ts"
 import { isPlain, jsonOf, tagOf, writtenOf } from "./json.ts"
-import { isOnlyRespelled, outputOf } from "./openKeys.ts"
+import { isOnlyRespelled } from "./openKeys.ts"
 import { outlineOf } from "./outline.ts"
 import { fieldPath, type Keys, lettersOf, spellingOf, valueAt } from "./paths.ts"
-import { hasStoppedVarying, mapLeaves, probe, wrongValue } from "./probes.ts"
+import { mapLeaves, probe, wrongValue } from "./probes.ts"
 import {
   type AnySchema,
   type DefaultShape,
@@ -23,6 +24,7 @@ import {
   shapesIn,
   type TransformShape
 } from "./shape.ts"
+import { outputOf } from "./trials.ts"
 import { read, readOriginal } from "./validation.ts"
 
 const unstorable = (path: string): string =>
@@ -299,10 +301,15 @@ const trial = Effect.fnUntracedEager(
     if (!group.every(isBack)) return false
     const again = yield* read(shape.schema, place.json)
     if (again.problem !== undefined || likenessOf(output, filled.value, again.value) === "different") return false
-    fill()
-    if (!(yield* hasStoppedVarying(shape, place, output, filled.value, again.value))) return true
-    restore()
-    return false
+    const run = (isFilled: boolean) => {
+      if (isFilled) fill()
+      else restore()
+      return outputOf(shape, place)
+    }
+    const isHarmless = !(yield* hasEffect({ before: output, changed: filled.value, after: again.value }, run))
+    if (isHarmless) fill()
+    else restore()
+    return isHarmless
   }
 )
 

@@ -14,8 +14,11 @@ export interface Difference {
   readonly right: unknown
 }
 
-/** The innermost parts in which two outputs are known to differ. An instance equals a plain object with its fields. */
-export const differencesOf = (first: unknown, second: unknown): ReadonlyArray<Difference> => {
+/**
+ * The innermost parts in which two outputs are known to differ. An instance equals a plain object with its fields, and `open` gives the
+ * data by which two instances are compared.
+ */
+export const differencesOf = (first: unknown, second: unknown, open = contentOf): ReadonlyArray<Difference> => {
   const found: Array<Difference> = []
   // A transform can make an output that contains itself.
   const seen = new Map<object, object>()
@@ -26,7 +29,7 @@ export const differencesOf = (first: unknown, second: unknown): ReadonlyArray<Di
     }
     if (seen.get(left) === right) return
     seen.set(left, right)
-    const [a, b] = isPlain(left) || isPlain(right) ? [left, right] : [contentOf(left), contentOf(right)]
+    const [a, b] = isPlain(left) || isPlain(right) ? [left, right] : [open(left), open(right)]
     if (!isObjectOrArray(a) || !isObjectOrArray(b)) {
       if (!Object.is(a, b)) found.push({ keys, left, right })
       return

@@ -37,15 +37,15 @@ export const contentOf = (value: object): unknown => {
   return mask !== undefined && isDeepStrictEqual(json, mask.json) ? value : json
 }
 
-/** Finds `this.#name` unless it is called, or the helper that a compiler writes for that. */
+/** Finds `this.#name` unless it is called, the helper that a compiler writes for that, or a `WeakMap` that has the instance as its key. */
 const privateField =
-  /\.#([\p{ID_Continue}$]+)(?![\p{ID_Continue}$(])|(?:_classPrivateField|_class_private_field|__private[GS]et)\w*\)?\((?:this, ?)?_?([\w$]+)/gu
+  /\.#([\p{ID_Continue}$]+)(?![\p{ID_Continue}$(])|(?:_classPrivateField|_class_private_field|__private[GS]et)\w*\)?\((?:this, ?)?_?([\w$]+)|\b(?!Reflect\.)([\w$]+)\.(?:get(?=\(this\))|set(?=\(this,))/gu
 
 /** Only the source of a class or a method shows its private fields. */
 const sourceOf = (code: unknown): string => typeof code === "function" ? Function.prototype.toString.call(code) : ""
 
 const privateFieldsIn = (source: string): ReadonlyArray<string> =>
-  Array.from(source.matchAll(privateField), (it) => it[1] ?? it[2])
+  Array.from(source.matchAll(privateField), (it) => it[1] ?? it[2] ?? it[3])
 
 const prototypesFrom = (prototype: object | null): ReadonlyArray<object> =>
   prototype === null ? [] : [prototype, ...prototypesFrom(Object.getPrototypeOf(prototype))]
@@ -112,4 +112,11 @@ export const evidenceOf = (value: object): Evidence => {
   return privateFieldsOf(prototype).length > 0
     ? { shown: { ...gettersOf(value), ...value }, mayHideMore: true }
     : { shown: { ...value }, mayHideMore: !ArrayBuffer.isView(value) && Object.keys(value).length === 0 }
+}
+
+/** All that an object shows: its class, its evidence, and the public fields that a summary may leave out. */
+export const fullContentOf = (value: object): unknown => {
+  if (isPlain(value) || Array.isArray(value)) return value
+  const { isSummary, shown } = evidenceOf(value)
+  return [value.constructor, shown, isSummary && { ...value }]
 }

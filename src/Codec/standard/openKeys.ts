@@ -6,30 +6,26 @@
  */
 import * as Effect from "effect/Effect"
 import { isObjectOrArray } from "effect/Predicate"
-import { setOwn } from "../plainData.ts"
-import { differencesOf, type Likeness, likenessOf } from "./differences.ts"
+import { likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse } from "./draft.ts"
 import { hasJson, isPlain } from "./json.ts"
 import { outlineOf } from "./outline.ts"
 import { hasTwin, spellingOf, valueAt } from "./paths.ts"
 import {
   defaultedFieldsOf,
-  hasStoppedVarying,
   holdsResemblance,
-  isShifted,
   looseDefaultsOf,
   probe,
   resemblesDefault,
-  rounds,
   withOtherLeaves,
   withWrongLeaves,
   wrongValue
 } from "./probes.ts"
 import { anything, coreOf, narrowed, partOf, type Shape, type TransformShape } from "./shape.ts"
+import { byField, maxTrialsOf, outputOf, type Subject, type Suspect, trial } from "./trials.ts"
 import { read, type Verdict } from "./validation.ts"
 
-export interface OpenKey {
-  readonly place: Place
+export interface OpenKey extends Suspect {
   /** Whether the key is content of a record or of a field of any type. It is then kept in doubt. */
   readonly isContent: boolean
   /** Whether the keys within its value are open too. */
@@ -93,30 +89,10 @@ export const isOnlyRespelled = (output: unknown, json: unknown): boolean => {
   })
 }
 
-/** Stands for the output of a part that is invalid, and that a fallback around it replaces. */
-export const invalid = Symbol("invalid")
-
-export const outputOf = ({ schema }: TransformShape, { json }: Place): Effect.Effect<unknown> =>
-  Effect.mapEager(read(schema, json), (it) => it.problem === undefined ? it.value : invalid)
-
-/** Each trial validates the whole part. This is the most JSON, in characters, that the trials of one part may read. */
-const maxTrialSize = 20_000_000
-
-export const maxTrialsOf = ({ json }: Place): number => Math.max(64, maxTrialSize / JSON.stringify(json).length)
-
-/** The keys of one name in all items of a list share a trial. */
-export const byField = <K extends Pick<OpenKey, "place">>(keys: ReadonlyArray<K>) =>
-  Map.groupBy(keys, ({ place }) => JSON.stringify(place.keys.filter((it) => typeof it === "string")))
-
 /** The transform whose keys are being settled. */
-export interface Site {
-  readonly shape: TransformShape
-  /** The place of its input. */
-  readonly top: Place
-  readonly output: unknown
+export interface Site extends Subject {
   /** The first schema after the transform that looks into an object or a list. */
   readonly later: Shape | undefined
-  readonly draft: Draft
 }
 
 export const outputAt = (site: Site, place: Place): unknown =>
@@ -134,61 +110,6 @@ const isRespelled = (site: Site, place: Place): boolean => respellingOf(site, pl
 
 const probeKeys = ({ draft, shape, top }: Site, keys: ReadonlyArray<OpenKey>, change: (json: unknown) => unknown) =>
   probe(shape, top, keys.map((it) => it.place), change, draft)
-
-/**
- * Changes the values of the keys, and undoes that unless the output stays the same. A part that varies by itself, such as a time or
- * a random flag, doesn't count as a difference.
- */
-export const tryChange = Effect.fnUntracedEager(
-  function*(
-    { draft, output, shape, top }: Site,
-    keys: ReadonlyArray<Pick<OpenKey, "place">>,
-    change: (json: unknown) => unknown
-  ): Effect.fn.Return<Likeness | "refused"> {
-    const values = keys.map(({ place }) => place.json)
-    const holders = [...new Set(keys.map(({ place }) => place.holder))].map((it) => [it, { ...it }] as const)
-    const apply = () => keys.forEach(({ place }, i) => draft.setOnTrial(place, change(values[i])))
-    // A transform may depend on the order of the keys.
-    const restore = () => {
-      for (const [holder, fields] of holders) {
-        for (const key in holder) delete holder[key]
-        for (const key in fields) setOwn(holder, key, fields[key])
-      }
-    }
-    const run = (isChanged: boolean) => {
-      if (isChanged) apply()
-      else restore()
-      return outputOf(shape, top)
-    }
-    for (let round = 1;; round++) {
-      const changed = yield* run(true)
-      if (likenessOf(output, changed, output, "all") === "same") return "same"
-      restore()
-      if (changed === invalid) return "refused"
-      const again = yield* outputOf(shape, top)
-      let likeness = likenessOf(output, changed, again, "all")
-      if (likeness === "same") {
-        if (yield* isShifted(output, changed, run)) {
-          restore()
-          return "different"
-        }
-        apply()
-        if (!(yield* hasStoppedVarying(shape, top, output, changed, again))) return "same"
-        restore()
-        likeness = "different"
-      }
-      if (likeness !== "different" || round === rounds) return likeness
-      const mayBeChance = differencesOf(output, changed).every(({ left, right }) =>
-        ["boolean", "number"].includes(typeof left) && typeof left === typeof right && !values.includes(left)
-      )
-      if (!mayBeChance) return likeness
-    }
-  }
-)
-
-/** Removes the keys if the output stays the same. */
-export const trial = (site: Site, keys: ReadonlyArray<Pick<OpenKey, "place">>): Effect.Effect<Likeness> =>
-  Effect.mapEager(tryChange(site, keys, () => undefined), (it) => it === "refused" ? "different" : it)
 
 /** Whether the later schema declares the keys in another spelling, and refuses a wrong value for them. */
 const areRenamed = Effect.fnUntracedEager(function*(site: Site, keys: ReadonlyArray<OpenKey>) {

@@ -7,9 +7,7 @@
 import * as Effect from "effect/Effect"
 import { isObjectOrArray } from "effect/Predicate"
 import { memoize } from "../effectSchema/members.ts"
-import { differencesOf } from "./differences.ts"
 import type { Draft, Place } from "./draft.ts"
-import { contentOf } from "./instances.ts"
 import { isPlain } from "./json.ts"
 import { lettersOf } from "./paths.ts"
 import { nothing, type Shape, shapesIn, type TransformShape } from "./shape.ts"
@@ -46,63 +44,6 @@ export const probe = Effect.fnUntracedEager(
     const verdict = yield* read(shape.schema, top.json)
     places.forEach((it, i) => draft.setOnTrial(it, values[i]))
     return verdict
-  }
-)
-
-/** How often a result must recur, because a random flag or number may repeat itself by chance. */
-export const rounds = 16
-
-const differingPaths = (first: unknown, second: unknown): ReadonlySet<string> =>
-  new Set(differencesOf(first, second).map(({ keys }) => JSON.stringify(keys)))
-
-/**
- * Whether a change of the JSON has put another constant in place of a part that varied. A comparison that passes over the varying
- * parts misses that. `changed` is the output for the JSON as it is now, and `before` and `after` are those of the runs around it,
- * without the change. So a clock that is different in all three is different in the next run too.
- */
-export const hasStoppedVarying = Effect.fnUntracedEager(
-  function*({ schema }: TransformShape, top: Place, before: unknown, changed: unknown, after: unknown) {
-    let suspects = differingPaths(changed, before).intersection(differingPaths(changed, after))
-    for (let round = 0; round < rounds && suspects.size > 0; round++) {
-      const again = yield* read(schema, top.json)
-      if (again.problem === undefined) suspects = suspects.difference(differingPaths(changed, again.value))
-    }
-    return suspects.size > 0
-  }
-)
-
-/** A number or a time as a number. NaN for anything else. */
-const magnitudeOf = (value: unknown): number => {
-  const shown = isObjectOrArray(value) ? contentOf(value) : value
-  if (typeof shown === "string") return /^\d{4}-\d\d-\d\dT/.test(shown) ? Date.parse(shown) : Number(shown || NaN)
-  return typeof shown === "number" || typeof shown === "bigint" ? Number(shown) : NaN
-}
-
-/**
- * Whether a change of the JSON moves a part that varies anyway, as a time to live moves `Date.now() + ttl`. It does if the values with
- * the change never meet those without it. `run` gives a further output, with the change or without.
- */
-export const isShifted = Effect.fnUntracedEager(
-  function*(before: unknown, changed: unknown, run: (isChanged: boolean) => Effect.Effect<unknown>) {
-    // `near` and `far` are the closest values so far, without the change and with it, in the direction of the shift.
-    let gaps = differencesOf(before, changed).map(({ keys, left, right }) => {
-      const [start, end] = [magnitudeOf(left), magnitudeOf(right)]
-      return { path: JSON.stringify(keys), start, sign: Math.sign(end - start), near: 0, far: Math.abs(end - start) }
-    })
-    for (let round = 0; round <= 2 * rounds; round++) {
-      gaps = gaps.filter(({ far, near }) => near < far)
-      if (gaps.length === 0) return false
-      const isChanged = round % 2 === 1
-      const next = new Map(
-        differencesOf(before, yield* run(isChanged)).map((it) => [JSON.stringify(it.keys), it.right])
-      )
-      for (const gap of gaps) {
-        const distance = next.has(gap.path) ? gap.sign * (magnitudeOf(next.get(gap.path)) - gap.start) : 0
-        if (isChanged) gap.far = Math.min(gap.far, distance)
-        else gap.near = Math.max(gap.near, distance)
-      }
-    }
-    return gaps.some(({ far, near }) => near < far)
   }
 )
 

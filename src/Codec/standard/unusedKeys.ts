@@ -12,20 +12,11 @@ import { isAdded } from "./defaults.ts"
 import type { Draft, Place } from "./draft.ts"
 import { halvesOf, runStages } from "./halves.ts"
 import { copyJson, hasJson, isPlain } from "./json.ts"
-import {
-  arrivedAt,
-  byField,
-  invalid,
-  maxTrialsOf,
-  outputAt,
-  outputOf,
-  type Site,
-  trial,
-  tryChange
-} from "./openKeys.ts"
+import { arrivedAt, outputAt, type Site } from "./openKeys.ts"
 import { lettersOf, partAt } from "./paths.ts"
 import { hasDefault } from "./probes.ts"
 import { coreOf, partOf, type Shape, shapesIn, type TransformShape, viewOf } from "./shape.ts"
+import { byField, invalid, maxTrialsOf, outputOf, type Suspect, trial, tryChange } from "./trials.ts"
 
 const isPreprocessor = (shape: Shape): boolean =>
   (shape.kind === "transform" && halvesOf(shape) !== undefined) || ("inner" in shape && isPreprocessor(shape.inner))
@@ -53,10 +44,6 @@ const placesIn = (place: Place): ReadonlyArray<Place> => {
   const { json } = place
   const keys = Array.isArray(json) ? [...json.keys()] : isPlain(json) ? Object.keys(json) : []
   return keys.map((key) => place.at(key))
-}
-
-interface Suspect {
-  readonly place: Place
 }
 
 /** The outermost keys within a preprocessor's input that may be absent, and that the output doesn't show. */

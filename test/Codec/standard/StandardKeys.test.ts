@@ -272,6 +272,19 @@ describe("a class whose toJSON hides its content", () => {
       return this.toString()
     }
   }
+  const texts = new WeakMap<object, unknown>()
+  class Weak {
+    readonly kind = "key"
+    constructor(text: unknown) {
+      texts.set(this, text)
+    }
+    reveal() {
+      return texts.get(this)
+    }
+    toJSON() {
+      return "[hidden]"
+    }
+  }
   class Account {
     readonly #id = 1
     readonly #token: unknown
@@ -289,6 +302,7 @@ describe("a class whose toJSON hides its content", () => {
   describe.each<[string, (text: unknown) => unknown]>([
     ["a private field", (it) => new Private(it)],
     ["a public field", (it) => new Public(it)],
+    ["a WeakMap", (it) => new Weak(it)],
     ["one of two private fields", (it) => new Account(it)],
     ["a Redacted", (it) => Redacted.make(it, { label: "key" })]
   ])("%s", (_, hide) => {
