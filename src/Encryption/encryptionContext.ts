@@ -1,5 +1,5 @@
 /**
- * Records how an entry was encrypted, in a map beside its metadata. Decryption removes the encryption fields from the
+ * Records how an entry was encrypted, under a symbol in its metadata. Decryption removes the encryption fields from the
  * metadata, so later stages treat the entry as if it had never been encrypted.
  */
 import type { KeyObject } from "node:crypto"
@@ -15,7 +15,11 @@ interface Known {
   readonly error: EncryptionError | undefined
 }
 
-const known = new WeakMap<MessageMetadata, Known>()
+/** A WeakMap would keep the handled messages alive until a full garbage collection. */
+const known = Symbol("encryption")
+
+type Marked = MessageMetadata & { [known]?: Known }
+
 const nothing = new Uint8Array(0)
 
 /** A decrypted data key, and its recipients as listed in the first entry that used it. */
@@ -33,25 +37,25 @@ export const keysOf = (keys: ReadonlyArray<EncryptionKeys>): ReadonlyArray<Encry
   }))
 
 /** Marks an entry as decrypted, and removes the encryption fields from its metadata. */
-export const markOpened = (metadata: MessageMetadata, keys: ReadonlyArray<EncryptedKey>, size: number): void => {
-  known.set(metadata, { part: { keys, iv: metadata.encryptionParam, size }, isEncrypted: false, error: undefined })
+export const markOpened = (metadata: Marked, keys: ReadonlyArray<EncryptedKey>, size: number): void => {
+  metadata[known] = { part: { keys, iv: metadata.encryptionParam, size }, isEncrypted: false, error: undefined }
   Object.assign(metadata, { encryptionKeys: [] })
   delete (metadata as { encryptionParam?: Uint8Array }).encryptionParam
 }
 
 /** Marks an entry as still encrypted. `error` says why it could not be decrypted. */
-export const markSealed = (metadata: MessageMetadata, size: number, error: EncryptionError | undefined): void => {
+export const markSealed = (metadata: Marked, size: number, error: EncryptionError | undefined): void => {
   const { encryptionKeys, encryptionParam } = metadata
   const part = { keys: keysOf(encryptionKeys), iv: encryptionParam.length === 0 ? nothing : encryptionParam, size }
-  known.set(metadata, { part, isEncrypted: true, error })
+  metadata[known] = { part, isEncrypted: true, error }
 }
 
 /** The encryption context of the message in these entries. Undefined if it was not encrypted. */
 export const contextOf = (
-  metadata: ReadonlyArray<MessageMetadata>,
+  metadata: ReadonlyArray<Marked>,
   batchSize: number
 ): EncryptionContext | undefined => {
-  const all = metadata.flatMap((one) => known.get(one) ?? [])
+  const all = metadata.flatMap((one) => one[known] ?? [])
   if (all.length === 0) return undefined
   const [first] = all
   const { compression, numMessagesInBatch, uncompressedSize } = metadata[0]
