@@ -5,7 +5,7 @@
 import { admin } from "../test/pulsar/admin.ts"
 import type { Settings } from "./clients.ts"
 import { type Phases, runScenario } from "./scaleRun.ts"
-import { type Client, inTurns } from "./table.ts"
+import { type Client, takeTurns } from "./table.ts"
 
 type Figure = readonly [name: string, unit: string, of: (phases: Phases, size: number) => number]
 
@@ -101,7 +101,7 @@ const medianOf = (runs: ReadonlyArray<Phases>, [, , of]: Figure, size: number): 
 }
 
 export const compareScale = async (
-  { choose, clients, only, rounds }: Settings,
+  { choose, clients, only, ...turns }: Settings,
   { adminUrl, serviceUrl }: { readonly adminUrl: string; readonly serviceUrl: string }
 ): Promise<void> => {
   const [own] = clients.own("scale")
@@ -128,13 +128,13 @@ export const compareScale = async (
   /** Prints the rows of one size. */
   const compare = async ({ also, figures, noun, roundTripMillis, scenario }: Workload, size: number) => {
     await prepare(scenario, size)
-    const runs = columns.map((): Array<Phases> => [])
-    for (const [i, { command, kind }] of inTurns([...columns.entries()], rounds)) {
-      if (kind !== undefined && !also.includes(kind)) continue
+    const measured = columns.map((column) => ({ ...column, runs: [] as Array<Phases> }))
+    await takeTurns(measured, turns, async ({ command, kind, runs }) => {
+      if (kind !== undefined && !also.includes(kind)) return
       const args = [kind === "namespace" ? kind : "topic", scenario, `${size}`]
-      runs[i].push(await runScenario(command, serviceUrl, args, roundTripMillis))
-    }
-    const rows = figures.map((figure) => runs.map((each) => medianOf(each, figure, size)))
+      runs.push(await runScenario(command, serviceUrl, args, roundTripMillis))
+    })
+    const rows = figures.map((figure) => measured.map(({ runs }) => medianOf(runs, figure, size)))
     for (const [i, [name, unit]] of figures.entries()) {
       const cells = rows[i].map((value) => Number.isNaN(value) ? "" : `${format(value)} ${unit}`.trim())
       console.log(`| ${[i === 0 ? `${format(size)} ${noun}` : "", name, ...cells].join(" | ")} |`)
