@@ -241,6 +241,8 @@ export class EntryWriter {
     if (batching === undefined || fields?.deliverAtTime !== undefined || fields?.replicateTo !== undefined) {
       return "alone"
     }
+    // Only an unbatched message is compressed before it takes memory, and on the thread pool if it is large.
+    if (this.settings.compression !== "none" && this.isSolitary(fields)) return "alone"
     return size + encodedSize(fields) + this.allowance > this.maxMessageSize ||
         (this.settings.maxMessageSize !== undefined && size > this.settings.maxMessageSize)
       ? "alone"

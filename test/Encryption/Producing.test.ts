@@ -121,6 +121,15 @@ describe("encryption in a producer", () => {
       }))
   }
 
+  it.effect("a message with a key counts its compressed size against the memory limit", () =>
+    Effect.gen(function*() {
+      const { broker, producer } = yield* start({ client: { memoryLimit: 1_000_000 } })
+      const it = yield* producer({ topic: bytesTopic, encryption: both, compression: "lz4", onQueueFull: "fail" })
+      const send = it.send(new Uint8Array(300_000), { key: "k" })
+      yield* Effect.replicateEffect(send, 20, { concurrency: "unbounded" })
+      assert.lengthOf(decrypted(broker), 20)
+    }))
+
   it.effect("an encrypted tombstone is still a tombstone", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
