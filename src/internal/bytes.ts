@@ -7,7 +7,7 @@
  * Uint8Array(bytes)` for a copy.
  */
 import { Buffer } from "node:buffer"
-import { markAsUntransferable } from "node:worker_threads"
+import * as WorkerThreads from "node:worker_threads"
 
 /** A Buffer view of the same bytes, for APIs that require a Buffer. */
 export const asBuffer = (bytes: Uint8Array): Buffer =>
@@ -37,7 +37,8 @@ let canForbidTransfer = true
 export const forbidTransfer = (buffer: ArrayBufferLike): void => {
   if (!canForbidTransfer) return
   try {
-    markAsUntransferable(buffer)
+    // Node has marked a native package's buffer itself. A second mark keeps it from detaching that, so the process aborts at its exit.
+    if (!WorkerThreads.isMarkedAsUntransferable?.(buffer)) WorkerThreads.markAsUntransferable(buffer)
   } catch {
     // Bun and Deno may be unable to forbid a transfer. There `isTransferred` finds emptied messages before delivery.
     canForbidTransfer = false
