@@ -355,7 +355,11 @@ export const json = <A, I>(
  * - A declared key that a preprocessor removes is left out, with the same exceptions. It is also stored with ArkType, and with valibot or
  *   `z.codec` if its field has a default.
  * - The codec doesn't see what code outside a class keeps about an instance, as in a `WeakMap`. Nor does it see a key that only goes into a
- *   hash or a cipher with something random. Make such a key required.
+ *   hash or a cipher with something random, or that moves a random number within its range. Make such a key required.
+ * - If a transform gets undeclared keys, and chance decides whether a part of its output is an object or how long a list is, the codec may
+ *   be unable to tell which keys it reads. The send then fails.
+ * - To find out whether a default varies, the codec may call its function about 30 times at the first send.
+ * - An undeclared key that moves a varying part of the output, as a time to live does, can cost about 70 runs at each send. Declare it.
  * - A default that is always the same instance with a `toJSON` is left out, so each consumer makes it.
  * - If a transform reads a key of one item of a list, that key is stored for all items.
  * - A preprocessor runs once more for each text, number or boolean that it moves to another name at the top of its value, such

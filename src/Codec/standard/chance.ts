@@ -5,11 +5,14 @@
  * of both kinds refute the rules that held only by chance.
  */
 import * as Effect from "effect/Effect"
-import { differencesOf } from "./differences.ts"
+import { type Difference, differencesOf } from "./differences.ts"
 import { fullContentOf } from "./instances.ts"
 
-/** The runs of each kind that a rule must survive. A random flag does so less than once in a billion times. */
-const rounds = 16
+/**
+ * The further runs that a rule must survive: 1 is with the change, and 0 without. A random flag does so less than once in a billion times.
+ * The order is irregular, or a counter could follow it. The last run has no change, so that a clock never ticks for one kind alone.
+ */
+const schedule = Array.from("11001011010010011001011001101010", (it) => it === "1")
 
 /** Whether a part of a further output is as the rule expects for its kind of run. */
 type Rule = (part: unknown, isChanged: boolean) => boolean
@@ -20,11 +23,34 @@ export const allDifferencesOf = (first: unknown, second: unknown) => differences
 const wordsOf = (part: unknown): ReadonlySet<string> =>
   new Set(typeof part === "string" ? part.match(/[\p{L}\p{N}]+/gu) : [])
 
-/** The rules that only one kind of run gives this value, or one of its own words, as with the tenant in `${tenant}-${randomUUID()}`. */
+/** The shortest start of a text that the other text lacks. */
+const ownStartOf = (own: string, other: string): string => {
+  let length = 0
+  while (length < own.length && own[length] === other[length]) length++
+  return own.slice(0, length + 1)
+}
+
+const reversed = (text: string): string => text.split("").reverse().join("")
+
+/** What may set a part apart from the other: its value, or for a text that is partly random its length, start or end. */
+const traitsOf = (own: unknown, other: unknown): ReadonlyArray<(part: unknown) => boolean> => {
+  const isOwn = (part: unknown) => allDifferencesOf(own, part).length === 0
+  if (typeof own !== "string" || typeof other !== "string") return [isOwn]
+  const [start, end] = [ownStartOf(own, other), reversed(ownStartOf(reversed(own), reversed(other)))]
+  const ofText = (has: (text: string) => boolean) => (part: unknown) => typeof part === "string" && has(part)
+  return [
+    isOwn,
+    ofText((it) => it.length === own.length),
+    ofText((it) => it.startsWith(start)),
+    ofText((it) => it.endsWith(end))
+  ].filter((has) => !has(other))
+}
+
+/** The rules that only one kind of run gives a trait of its part, or one of its words, as with the tenant in `${id}/${tenant}/${time}`. */
 const onlyIn = (kind: boolean, own: unknown, other: unknown): ReadonlyArray<Rule> => {
   let words = wordsOf(own).difference(wordsOf(other))
   return [
-    (part, isChanged) => (allDifferencesOf(own, part).length === 0) === (isChanged === kind),
+    ...traitsOf(own, other).map((has): Rule => (part, isChanged) => has(part) === (isChanged === kind)),
     (part, isChanged) => {
       words = isChanged === kind ? words.intersection(wordsOf(part)) : words.difference(wordsOf(part))
       return words.size > 0
@@ -32,9 +58,11 @@ const onlyIn = (kind: boolean, own: unknown, other: unknown): ReadonlyArray<Rule
   ]
 }
 
-/** A number or a time as a number. NaN for anything else. */
-const magnitudeOf = (part: unknown): number => {
-  if (typeof part === "string") return /^\d{4}-\d\d-\d\dT/.test(part) ? Date.parse(part) : Number(part || NaN)
+/** A number or a time as a number. NaN for anything else. A time may end with the name of its zone in brackets. */
+export const magnitudeOf = (part: unknown): number => {
+  if (typeof part === "string") {
+    return /^\d{4}-\d\d-\d\dT/.test(part) ? Date.parse(part.split("[")[0]) : Number(part || NaN)
+  }
   return typeof part === "number" || typeof part === "bigint" ? Number(part) : NaN
 }
 
@@ -57,23 +85,27 @@ export interface Runs {
   readonly after: unknown
 }
 
-/** Whether the change has an effect on the output. `run` gives a further output, with the change or without. */
-export const hasEffect = Effect.fnUntracedEager(
-  function*({ after, before, changed }: Runs, run: (isChanged: boolean) => Effect.Effect<unknown>) {
-    let candidates = allDifferencesOf(before, changed).flatMap(({ keys, left, right }) => {
-      const path = JSON.stringify(keys)
-      return [...onlyIn(false, left, right), ...onlyIn(true, right, left), shifted(left, right)]
-        .map((holds) => ({ path, left, holds }))
+/** The differences that the change has caused. `run` gives a further output, with the change or without. */
+export const effectsOf = Effect.fnUntracedEager(
+  function*(
+    { after, before, changed }: Runs,
+    run: (isChanged: boolean) => Effect.Effect<unknown>
+  ): Effect.fn.Return<ReadonlyArray<Difference>> {
+    let candidates = allDifferencesOf(before, changed).map((difference) => {
+      const { keys, left, right } = difference
+      const rules = [...onlyIn(false, left, right), ...onlyIn(true, right, left), shifted(left, right)]
+      return { difference, path: JSON.stringify(keys), rules }
     })
-    // The last run has no change, so that a clock never ticks for one kind alone.
-    for (let step = 0; step <= 2 * rounds && candidates.length > 0; step++) {
-      const isChanged = step % 2 === 1
-      const output = step === 0 ? after : yield* run(isChanged)
+    const refute = (output: unknown, isChanged: boolean) => {
       const parts = new Map(allDifferencesOf(before, output).map((it) => [JSON.stringify(it.keys), it.right]))
-      candidates = candidates.filter(({ holds, left, path }) =>
-        holds(parts.has(path) ? parts.get(path) : left, isChanged)
-      )
+      for (const it of candidates) {
+        const part = parts.has(it.path) ? parts.get(it.path) : it.difference.left
+        it.rules = it.rules.filter((holds) => holds(part, isChanged))
+      }
+      candidates = candidates.filter(({ rules }) => rules.length > 0)
     }
-    return candidates.length > 0
+    refute(after, false)
+    for (const isChanged of schedule) if (candidates.length > 0) refute(yield* run(isChanged), isChanged)
+    return candidates.map((it) => it.difference)
   }
 )

@@ -8,7 +8,7 @@ import * as Effect from "effect/Effect"
 import { isObjectOrArray, isPromiseLike } from "effect/Predicate"
 import { memoize } from "../effectSchema/members.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
-import { hasEffect } from "./chance.ts"
+import { effectsOf } from "./chance.ts"
 import { differencesOf, likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse, type Step } from "./draft.ts"
 import { isPlain, jsonOf, tagOf, writtenOf } from "./json.ts"
@@ -50,6 +50,29 @@ const timesIn = (value: unknown, keys: Keys = [], seen = new Set<unknown>()): Ar
 
 const varies = (first: unknown, second: unknown): boolean =>
   !(isObjectOrArray(first) && first === second) && (likenessOf(first, second) !== "same" || timesIn(first).length > 0)
+
+/** Two draws of a default with few values, such as the group of an A/B test, are often equal. This many hardly ever are. */
+const draws = 32
+
+/** How many values a default gives. */
+const valuesOf = memoize(({ make }: DefaultShape): "one" | "few" | "many" => {
+  try {
+    const first = make()
+    if (isPromiseLike(first)) return "many"
+    const others = Array.from({ length: draws }, () => make()).filter((it) => varies(first, it))
+    return others.length === 0 ? "one" : others.length < draws ? "few" : "many"
+  } catch {
+    return "many"
+  }
+})
+
+/** Reads the JSON again, up to so many times, until the output differs from the first. */
+const readAgain = Effect.fnUntracedEager(function*(schema: AnySchema, json: unknown, first: unknown, times: number) {
+  for (let i = 1;; i++) {
+    const again = yield* read(schema, json)
+    if (i === times || again.problem !== undefined || likenessOf(first, again.value) !== "same") return again
+  }
+})
 
 /** A fallback would hide a refusal, and may even give the same time. */
 export const readerOf = (shape: Shape): AnySchema =>
@@ -103,7 +126,7 @@ export const storeDefault = Effect.fnUntracedEager(
       if (yield* storeInput(shape.inner, place, value, draft)) return true
     } else if (output === undefined && (yield* storeOutput(shape, place, value, draft))) return false
     const again = yield* made(shape)
-    if (!varies(value, again)) return false
+    if (!varies(value, again) && valuesOf(shape) !== "few") return false
     if (!shape.isInput && (yield* storeOutput(shape, place, value, draft, true))) return false
     return yield* refuse((likenessOf(value, again) === "unknown" ? incomparable : unstorable)(draft.pathOf(place)))
   }
@@ -114,8 +137,9 @@ export const storeFallback = Effect.fnUntracedEager(function*(shape: FallbackSha
   const { json } = place
   if (json !== undefined && (yield* read(readerOf(shape), json)).problem === undefined) return
   const first = yield* read(shape.schema, json)
-  const second = yield* read(shape.schema, json)
-  if (first.problem !== undefined || second.problem !== undefined || first.value === undefined) return
+  if (first.problem !== undefined || first.value === undefined) return
+  const second = yield* readAgain(shape.schema, json, first.value, json === undefined ? 1 : draws)
+  if (second.problem !== undefined) return
   const isVarying = varies(first.value, second.value)
   if (json !== undefined && !isVarying) return
   if (!(yield* storeOutput(shape, place, first.value, draft, isVarying)) && isVarying) {
@@ -134,14 +158,13 @@ export const storeResult = Effect.fnUntracedEager(function*(shape: Shape, place:
   else if (likenessOf(output, again.value) !== "unknown") draft.doubts.warn(message)
 })
 
-const mayVary = memoize((shape: Shape): boolean => {
-  if (shape.kind !== "default") return shape.kind === "fallback" && !shape.isConstant
-  try {
-    return varies(shape.make(), shape.make())
-  } catch {
-    return true
-  }
-})
+const mayVary = (shape: Shape): boolean =>
+  shape.kind === "default" ? valuesOf(shape) !== "one" : shape.kind === "fallback" && !shape.isConstant
+
+/** Whether two equal outputs of a transform may be chance. */
+const hasFewValues = memoize((shape: TransformShape): boolean =>
+  shapesIn(shape).names.keys().some((it) => it.kind === "default" && valuesOf(it) === "few")
+)
 
 const wrapsVarying = (shape: Shape): boolean => mayVary(shape) || ("inner" in shape && wrapsVarying(shape.inner))
 
@@ -306,7 +329,8 @@ const trial = Effect.fnUntracedEager(
       else restore()
       return outputOf(shape, place)
     }
-    const isHarmless = !(yield* hasEffect({ before: output, changed: filled.value, after: again.value }, run))
+    const effects = yield* effectsOf({ before: output, changed: filled.value, after: again.value }, run)
+    const isHarmless = effects.length === 0
     if (isHarmless) fill()
     else restore()
     return isHarmless
@@ -356,9 +380,10 @@ const inputKeysOf = (shape: TransformShape, json: unknown, [key, ...keys]: Keys)
 
 const checkHidden = Effect.fnUntracedEager(
   function*(shape: TransformShape, place: Place, output: unknown, rest: ReadonlyArray<Addition>, draft: Draft) {
-    const again = yield* read(shape.schema, place.json)
     const first = rest.length > 0 || draft.changes > 0 ? yield* read(shape.schema, place.json) : { value: output }
-    if (again.problem !== undefined || !("value" in first)) return
+    if (!("value" in first)) return
+    const again = yield* readAgain(shape.schema, place.json, first.value, hasFewValues(shape) ? draws : 1)
+    if (again.problem !== undefined) return
     const given = new Set(timesIn(place.json).map((it) => it.time))
     const all = [
       ...differencesOf(first.value, again.value),
@@ -405,7 +430,8 @@ export const storeHidden = (shape: TransformShape, place: Place, output: unknown
   )
   return Effect.flatMapEager(unstored, (rest) => {
     // If the JSON now holds the whole output, no default is left to vary.
-    const isDone = rest.length === 0 && (hiddenIn(shape).length === 0 || isOnlyRespelled(output, place.json))
+    const isDone = rest.length === 0 &&
+      (hiddenIn(shape).length === 0 || (!hasFewValues(shape) && isOnlyRespelled(output, place.json)))
     return isDone ? Effect.void : checkHidden(shape, place, output, rest, draft)
   })
 }

@@ -22,7 +22,7 @@ import {
   wrongValue
 } from "./probes.ts"
 import { anything, coreOf, narrowed, partOf, type Shape, type TransformShape } from "./shape.ts"
-import { byField, maxTrialsOf, outputOf, type Subject, type Suspect, trial } from "./trials.ts"
+import { byField, echoedKeys, maxTrialsOf, outputOf, type Subject, type Suspect, trial } from "./trials.ts"
 import { read, type Verdict } from "./validation.ts"
 
 export interface OpenKey extends Suspect {
@@ -214,6 +214,10 @@ export const settleKeys = Effect.fnUntracedEager(
         const kept = yield* inPlaceOfDefaults(site, suspects)
         suspects = suspects.filter((it) => !kept.has(it))
         for (const it of kept) if (it.isUntyped) addKeysOf(it.place, false, pending)
+      }
+      if (suspects.length > 0) {
+        const echoed = new Set(yield* echoedKeys(site, suspects))
+        suspects = suspects.filter((it) => !echoed.has(it))
       }
       const ofAll = suspects.length === 0 ? "same" : yield* trial(site, suspects)
       if (ofAll === "same") continue

@@ -30,6 +30,23 @@ export const withOtherLeaves = (json: unknown): unknown =>
     return typeof it === "number" ? it + 1 : typeof it === "boolean" ? !it : wrongValue()
   })
 
+/**
+ * Another value that the same checks probably accept. A time moves into the past, which shows an expiry that makes no difference
+ * yet. It reads the real time, because the schema's own code does, and knows no `Clock`.
+ */
+export const similarTo = (json: unknown): unknown => {
+  if (Array.isArray(json)) return json.map(similarTo)
+  if (isPlain(json)) return Object.fromEntries(Object.entries(json).map(([key, it]) => [key, similarTo(it)]))
+  if (typeof json === "number") return json > Date.now() / 1000 ? 1 : json + 1
+  if (typeof json !== "string") return typeof json === "boolean" ? !json : json
+  if (/^\d{4}-\d\d-\d\d/.test(json)) return `1972${json.slice(4)}`
+  if (/^\d+$/.test(json)) return (Number(json) === 1 ? "2" : "1").padStart(json.length, "0")
+  const last = json.search(/[a-z\d][^a-z\d]*$/i)
+  if (last < 0) return json.slice(0, -1) + "a"
+  const [first, second] = /\d/.test(json[last]) ? "01" : /[a-z]/.test(json[last]) ? "ab" : "AB"
+  return json.slice(0, last) + (json[last] === first ? second : first) + json.slice(last + 1)
+}
+
 /** Runs the transform at `top` with other values at some places, which it then restores. */
 export const probe = Effect.fnUntracedEager(
   function*(

@@ -1,10 +1,14 @@
 /** Runs a transform with some of its keys changed or removed, and keeps the change if the output stays the same. */
 import * as Effect from "effect/Effect"
+import { isObjectOrArray } from "effect/Predicate"
 import { memoize } from "../effectSchema/members.ts"
 import { setOwn } from "../plainData.ts"
-import { allDifferencesOf, hasEffect } from "./chance.ts"
-import { type Likeness, likenessOf } from "./differences.ts"
+import { allDifferencesOf, effectsOf, magnitudeOf, type Runs } from "./chance.ts"
+import { type Difference, type Likeness, likenessOf } from "./differences.ts"
 import type { Draft, Place } from "./draft.ts"
+import { fullContentOf } from "./instances.ts"
+import type { Keys } from "./paths.ts"
+import { similarTo } from "./probes.ts"
 import type { TransformShape } from "./shape.ts"
 import { read } from "./validation.ts"
 
@@ -24,7 +28,9 @@ export interface Suspect {
   readonly place: Place
 }
 
-const fieldOf = ({ place }: Suspect): string => JSON.stringify(place.keys.filter((it) => typeof it === "string"))
+const namesIn = (keys: Keys): string => JSON.stringify(keys.filter((it) => typeof it === "string"))
+
+const fieldOf = ({ place }: Suspect): string => namesIn(place.keys)
 
 /** The keys of one name in all items of a list share a trial. */
 export const byField = <K extends Suspect>(keys: ReadonlyArray<K>) => Map.groupBy(keys, fieldOf)
@@ -38,29 +44,37 @@ export interface Subject {
   readonly draft: Draft
 }
 
-/** The fields that a transform was shown to read. Ruling out chance takes many runs, which later sends save. */
-const fieldsReadBy = memoize<TransformShape, Set<string>>(() => new Set())
+/** Names the effect of a field on a part of the output, for all items of a list alike. */
+const nameOfEffect = (field: string, { keys }: Difference): string => field + namesIn(keys)
 
-/** A transform that reads more fields than this goes through all its keys. */
-const maxFieldsRead = 256
+/** The effects that a transform was shown to have. Ruling out chance takes many runs, which later sends save. */
+const knownEffectsOf = memoize<TransformShape, Set<string>>(() => new Set())
+
+/** A transform with more effects than this goes through all its keys. */
+const maxKnownEffects = 1024
+
+/** A text of this length isn't drawn by chance. */
+const minDistinctLength = 8
 
 /**
  * Whether two outputs that differ may do so by chance, and that matters. It doesn't for several fields at once, because each then gets a
- * trial of its own. An output with the key's own text is no chance.
+ * trial of its own. A known effect is no chance, and nor is an output with the key's own text.
  */
-const mayBeChance = ({ output, shape }: Subject, keys: ReadonlyArray<Suspect>, changed: unknown): boolean => {
-  const [field, known] = [fieldOf(keys[0]), fieldsReadBy(shape)]
-  if (known.has(field) || known.size >= maxFieldsRead || keys.some((it) => fieldOf(it) !== field)) return false
-  const texts = new Set(keys.map(({ place }) => place.json).filter((it) => typeof it === "string" && it !== ""))
-  const differences = allDifferencesOf(output, changed)
-  return differences.length > 0 && !differences.some(({ left }) => texts.has(left))
+const mayBeChance = (shape: TransformShape, keys: ReadonlyArray<Suspect>, { before, changed }: Runs): boolean => {
+  const [field, known] = [fieldOf(keys[0]), knownEffectsOf(shape)]
+  if (known.size >= maxKnownEffects || keys.some((it) => fieldOf(it) !== field)) return false
+  const texts = new Set(
+    keys.map(({ place }) => place.json).filter((it) => typeof it === "string" && it.length >= minDistinctLength)
+  )
+  const differences = allDifferencesOf(before, changed)
+  return differences.length > 0 && !differences.some((it) => texts.has(it.left) || known.has(nameOfEffect(field, it)))
 }
 
 /**
  * Changes the values of the keys, and undoes that unless the output stays the same. A part that varies by itself, such as a time or
  * a random flag, doesn't count as a difference.
  */
-export const tryChange = Effect.fnUntracedEager(
+const tryChange = Effect.fnUntracedEager(
   function*(
     subject: Subject,
     keys: ReadonlyArray<Suspect>,
@@ -86,13 +100,14 @@ export const tryChange = Effect.fnUntracedEager(
     if (likenessOf(before, changed, before, "all") === "same") return "same"
     restore()
     if (changed === invalid) return "refused"
-    const after = yield* outputOf(shape, top)
-    const likeness = likenessOf(before, changed, after, "all")
-    if (likeness === "unknown" || (likeness === "different" && !mayBeChance(subject, keys, changed))) return likeness
-    const isRead = yield* hasEffect({ before, changed, after }, run)
+    const runs = { before, changed, after: yield* outputOf(shape, top) }
+    const likeness = likenessOf(before, changed, runs.after, "all")
+    if (likeness === "unknown" || (likeness === "different" && !mayBeChance(shape, keys, runs))) return likeness
+    const effects = yield* effectsOf(runs, run)
     restore()
-    if (isRead) {
-      if (likeness === "different") fieldsReadBy(shape).add(fieldOf(keys[0]))
+    if (effects.length > 0) {
+      // One effect is enough to recognize, and a record may have thousands.
+      if (likeness === "different") knownEffectsOf(shape).add(nameOfEffect(fieldOf(keys[0]), effects[0]))
       return "different"
     }
     // Only differing texts, numbers and flags can be put down to chance. The outputs must be alike in all else.
@@ -105,3 +120,42 @@ export const tryChange = Effect.fnUntracedEager(
 /** Removes the keys if the output stays the same. */
 export const trial = (subject: Subject, keys: ReadonlyArray<Suspect>): Effect.Effect<Likeness> =>
   Effect.mapEager(tryChange(subject, keys, () => undefined), (it) => it === "refused" ? "different" : it)
+
+/** Compares the output with that for similar values of the keys, which it then restores. */
+export const trySimilar = (subject: Subject, keys: ReadonlyArray<Suspect>): Effect.Effect<Likeness | "refused"> => {
+  const values = keys.map(({ place }) => place.json)
+  return Effect.mapEager(tryChange(subject, keys, similarTo), (likeness) => {
+    keys.forEach(({ place }, i) => subject.draft.setOnTrial(place, values[i]))
+    return likeness
+  })
+}
+
+/** The texts, numbers and flags in an output. A time counts as its number, whatever its form. */
+const leavesOf = (output: unknown, found = new Set<unknown>()): ReadonlySet<unknown> => {
+  if (!isObjectOrArray(output)) return found.add(magnitudeOf(output) || output)
+  if (found.has(output)) return found
+  found.add(output)
+  const content = ArrayBuffer.isView(output) ? [] : fullContentOf(output)
+  for (const part of Object.values(Object(content))) leavesOf(part, found)
+  return found
+}
+
+/**
+ * The keys that the transform reads, although the output may be the same without them, as with `createdAt ?? Date.now()`. The output then
+ * has the key's value, and changes with another.
+ */
+export const echoedKeys = Effect.fnUntracedEager(
+  function*<K extends Suspect>(subject: Subject, keys: ReadonlyArray<K>) {
+    const leaves = leavesOf(subject.output)
+    const shown = keys.filter(({ place: { json } }) =>
+      json !== null && json !== "" && leaves.has(magnitudeOf(json) || json)
+    )
+    const fields = [...byField(shown).values()]
+    if (fields.length === 0 || (fields.length > 1 && (yield* trySimilar(subject, shown)) === "same")) return []
+    const found: Array<ReadonlyArray<K>> = []
+    for (const field of fields.slice(0, maxTrialsOf(subject.top))) {
+      if ((yield* trySimilar(subject, field)) === "different") found.push(field)
+    }
+    return found.flat()
+  }
+)

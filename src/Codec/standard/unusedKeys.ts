@@ -14,9 +14,9 @@ import { halvesOf, runStages } from "./halves.ts"
 import { copyJson, hasJson, isPlain } from "./json.ts"
 import { arrivedAt, outputAt, type Site } from "./openKeys.ts"
 import { lettersOf, partAt } from "./paths.ts"
-import { hasDefault } from "./probes.ts"
+import { hasDefault, similarTo } from "./probes.ts"
 import { coreOf, partOf, type Shape, shapesIn, type TransformShape, viewOf } from "./shape.ts"
-import { byField, invalid, maxTrialsOf, outputOf, type Suspect, trial, tryChange } from "./trials.ts"
+import { byField, invalid, maxTrialsOf, outputOf, type Suspect, trial, trySimilar } from "./trials.ts"
 
 const isPreprocessor = (shape: Shape): boolean =>
   (shape.kind === "transform" && halvesOf(shape) !== undefined) || ("inner" in shape && isPreprocessor(shape.inner))
@@ -67,33 +67,14 @@ const suspectsAt = (whole: Shape, shape: Shape | undefined, place: Place, output
 }
 
 /**
- * Another value that the same checks probably accept. A time moves into the past, which shows an expiry that makes no difference
- * yet. It reads the real time, because the schema's own code does, and knows no `Clock`.
- */
-const similarTo = (json: unknown): unknown => {
-  if (Array.isArray(json)) return json.map(similarTo)
-  if (isPlain(json)) return Object.fromEntries(Object.entries(json).map(([key, it]) => [key, similarTo(it)]))
-  if (typeof json === "number") return json > Date.now() / 1000 ? 1 : json + 1
-  if (typeof json !== "string") return typeof json === "boolean" ? !json : json
-  if (/^\d{4}-\d\d-\d\d/.test(json)) return `1972${json.slice(4)}`
-  if (/^\d+$/.test(json)) return (Number(json) === 1 ? "2" : "1").padStart(json.length, "0")
-  const last = json.search(/[a-z\d][^a-z\d]*$/i)
-  if (last < 0) return json.slice(0, -1) + "a"
-  const [first, second] = /\d/.test(json[last]) ? "01" : /[a-z]/.test(json[last]) ? "ab" : "AB"
-  return json.slice(0, last) + (json[last] === first ? second : first) + json.slice(last + 1)
-}
-
-/**
  * Removes the keys if the output is the same without them and with other values. Their absence alone proves nothing, because a
  * value may equal its field's default.
  */
 const removeIfUnused = Effect.fnUntracedEager(function*(site: Site, keys: ReadonlyArray<Suspect>) {
   const { draft, shape } = site
   const places = keys.map((it) => it.place)
-  const values = places.map((it) => it.json)
-  const withOthers = yield* tryChange(site, keys, similarTo)
+  const withOthers = yield* trySimilar(site, keys)
   if (withOthers === "different" || withOthers === "unknown") return false
-  places.forEach((it, i) => draft.setOnTrial(it, values[i]))
   const isShownUnused = ({ json }: Place) => withOthers === "same" && !hasJson(similarTo(json), json)
   if (!places.every((it) => isShownUnused(it) || spells(shape, it, (field) => !hasDefault(field)))) return false
   if ((yield* trial(site, keys)) !== "same") return false
