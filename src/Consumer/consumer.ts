@@ -140,7 +140,8 @@ export interface Consumer<out A> {
    *
    * A timeout, an error whose `isRetryable` is true, or the action `"outage"` fails the whole group without halving. From the
    * third such failure, the first message of a random key is tried alone, and if that succeeds, the rest is halved. A
-   * message becomes a dead letter only after it has failed alone.
+   * message becomes a dead letter only after it has failed alone. If every call fails in another way, halving calls the handler
+   * about twice for each message.
    *
    * The halves leave out the messages that the handler has settled itself. The ack timeout restarts with each call of
    * the handler.
@@ -315,7 +316,8 @@ export interface Consumer<out A> {
    * long pause makes no dead letter. If a pause begins during a message's last attempt, the message gets only one more
    * attempt. So a handler that pauses at each failure still makes dead letters.
    *
-   * The redeliveries during a pause still count, so a message's first failure after `resume` can make a dead letter.
+   * The redeliveries during a pause still count, so a message's first failure after `resume` can make a dead letter. If a
+   * circuit breaker resumes in order to probe, set `maxRedeliverCount` above the longest outage divided by `nackDelay`.
    */
   readonly pause: Effect.Effect<void>
   /** Starts asking the broker for messages again, after `pause` or `startPaused`. */
