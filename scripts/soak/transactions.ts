@@ -59,6 +59,8 @@ for (const type of types) {
       transactionCoordinatorEnabled: "true",
       // With more threads, Pulsar 4 can forget its aborted transactions when two topics load together.
       numTransactionReplayThreadPoolSize: "1",
+      // Otherwise a second crash soon after the first can make it abort a committed transaction (docs/broker-issues.md).
+      managedLedgerDefaultMarkDeleteRateLimit: "0",
       acknowledgmentAtBatchIndexLevelEnabled: String(type === "failover")
     },
     logFile: values.log
