@@ -3,18 +3,6 @@
   <groupId>effect.pulsar</groupId>
   <artifactId>bench</artifactId>
   <version>1</version>
-  <!-- The client brings an older API of OpenTelemetry, with which the SDK doesn't start. -->
-  <dependencyManagement>
-    <dependencies>
-      <dependency>
-        <groupId>io.opentelemetry</groupId>
-        <artifactId>opentelemetry-bom</artifactId>
-        <version>1.69.1</version>
-        <type>pom</type>
-        <scope>import</scope>
-      </dependency>
-    </dependencies>
-  </dependencyManagement>
   <dependencies>
     <dependency>
       <groupId>org.apache.pulsar</groupId>
@@ -29,7 +17,8 @@
     <dependency>
       <groupId>io.opentelemetry</groupId>
       <artifactId>opentelemetry-sdk</artifactId>
-      <version>1.69.1</version>
+      <!-- The SDK must have the version of the API that the client brings. -->
+      <version>1.62.0</version>
     </dependency>
   </dependencies>
 </project>
