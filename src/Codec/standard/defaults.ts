@@ -36,7 +36,10 @@ const incomparable = (path: string): string =>
   "send a value that takes the default's place, give the default as an input, as zod's prefault does, " +
   "or give its class a toJSON that shows all its private fields"
 
-/** The parts of a value that hold the current time. Two runs within one millisecond don't show that those vary. */
+/**
+ * The parts of a value that hold the current time. Two runs within one millisecond don't show that those vary. It reads the real
+ * time, because the schema's own code does, and knows no `Clock`.
+ */
 const timesIn = (value: unknown, keys: Keys = [], seen = new Set<unknown>()): Array<{ keys: Keys; time: number }> => {
   if (tagOf(value) === "Date" || !isObjectOrArray(value)) {
     const time = typeof value === "string" ? Date.parse(value) : typeof value === "symbol" ? NaN : Number(value)
@@ -273,6 +276,7 @@ const isDropped = ({ json }: Place, [name]: Keys, { unused }: Draft): boolean =>
 
 const day = 86_400_000
 
+/** Moves each current time a day back. Like `timesIn`, it goes by the real time. */
 const withEarlierTimes = (json: unknown): unknown =>
   mapLeaves(json, (it) => {
     if (Array.isArray(it)) return it.map(withEarlierTimes)
