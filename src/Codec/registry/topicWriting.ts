@@ -213,10 +213,16 @@ export const chooseDefinition = <A>(codec: Codec<A>, versions: ReadonlyArray<Sch
   return { codec: fitted, obstacles: [], misreadings: compare(codec, fitted.schemaInfo!, versions, times), times }
 }
 
+/** Trying a schema's samples is slow, and thousands of producers may share one codec. */
+const unwritableByOwn = new WeakMap<Codec<any>, ReadonlyArray<Finding>>()
+
 /** What a producer could never send. `fitted` is the codec with the definition that it has taken from its topic, if it takes one. */
 export const unwritableBy = <A>(codec: Codec<A>, fitted = codec): ReadonlyArray<Finding> => {
   const rules = rulesOf(codec)
-  return rules?.unwritable?.(rules.takesDefinition && fitted !== codec ? fitted.schemaInfo : undefined) ?? []
+  if (rules?.unwritable === undefined) return []
+  if (rules.takesDefinition && fitted !== codec) return rules.unwritable(fitted.schemaInfo)
+  if (!unwritableByOwn.has(codec)) unwritableByOwn.set(codec, rules.unwritable())
+  return unwritableByOwn.get(codec)!
 }
 
 /** Like `chooseDefinition`, with the further obstacles of a producer. Those don't concern a value that is already encoded. */
