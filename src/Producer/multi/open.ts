@@ -15,6 +15,7 @@ import * as Scope from "effect/Scope"
 import type { Codec } from "../../Codec.ts"
 import { ownIfSmall, ownValue } from "../../Codec/memory/callerBytes.ts"
 import * as ConnectionState from "../../ConnectionState.ts"
+import { BoundedMap } from "../../internal/boundedMap.ts"
 import { Completion } from "../../internal/completion.ts"
 import { directSync } from "../../internal/directForms.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
@@ -184,6 +185,16 @@ export const openMulti = Effect.fnUntraced(function*<A>(
 
   yield* common.spool.checkFolder()
 
+  /** The full names of the given ones. Parsing a name at each send would cost a twentieth of it. */
+  const fullNames = new BoundedMap<string, Result.Result<string, string>>(maxOpen)
+  const topicOf = (name: string) => {
+    const known = fullNames.get(name)
+    if (known !== undefined) return known
+    const topic = chooseTopic(name, namespace)
+    if (Result.isSuccess(topic)) fullNames.set(name, topic)
+    return topic
+  }
+
   const closed = new Completion<never, PulsarError.PulsarError>()
   /** `keep` copies what the caller may reuse while the call waits. */
   const sending = <V, B, E, R>(
@@ -193,7 +204,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     send: (producer: Producer<A>, value: V) => Effect.Effect<B, E, R>
   ) =>
     Effect.withFiber((fiber) => {
-      const topic = chooseTopic(name, namespace)
+      const topic = topicOf(name)
       if (Result.isFailure(topic)) return Effect.fail(PulsarError.invalidConfig("send", topic.failure))
       if (closed.isDone) return Effect.fail(closedError(topic.success))
       let value = given
@@ -212,7 +223,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
       const options = ownOptions(given)
       const send = <E, R>(bytes: Source<E, R>) =>
         sending(name, bytes, identity, (producer) => producer.sendStream(bytes, options))
-      const topic = Result.getOrUndefined(chooseTopic(name, namespace))
+      const topic = Result.getOrUndefined(topicOf(name))
       const checked = streamOptionsOf(options)
       if (topic === undefined || typeof checked === "string") return send(stream)
       if (!checked.spool) return codec.encodeStream === undefined ? send(stream) : awaitedByCommit(send(stream), topic)
