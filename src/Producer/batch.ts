@@ -148,6 +148,9 @@ export class Range implements Messages {
   }
 }
 
+/** The arrays of a literal could stop dying young, and `Array.of` is slow. */
+const listOf = (...ranges: Array<Range>) => ranges
+
 /** A finished batch, ready to be compressed and framed. */
 export interface TakenBatch {
   /** Whether it is a key-based batch. Its sequence ids then interleave with those of other entries. */
@@ -248,9 +251,9 @@ export class BatchContainer implements BatchCollector {
   add(group: SendGroup, index: number, sequenceId: number): void {
     const item = group.item(index)
     const payload = payloadOf(item)
-    const last = this.ranges.at(-1)
-    // A first `push` would give the array 17 slots, and with many keys it mostly needs one. A literal could stop dying young.
-    if (last === undefined) this.ranges = Array.of(new Range(group, index, sequenceId))
+    const last = this.count === 0 ? undefined : this.ranges.at(-1)
+    // A first `push` would give the array 17 slots, and with many keys it mostly needs one.
+    if (last === undefined) this.ranges = listOf(new Range(group, index, sequenceId))
     else if (last.group === group && last.start + last.count === index && last.sequenceId + last.count === sequenceId) {
       last.count++
     } else this.ranges.push(new Range(group, index, sequenceId))

@@ -123,14 +123,9 @@ export const openSessions = Effect.fnUntraced(
         )
     }
 
-    const hasOneMessage = () => {
-      let count = 0
-      for (const { pipeline } of begun) if ((count += pipeline.pendingMessages) > 1) return false
-      return true
-    }
     const shared = {
       linkShare,
-      batchDelay: new BatchDelay(batchTimer, settings.batching?.isDefaultDelay === true ? hasOneMessage : undefined),
+      batchDelay: new BatchDelay(batchTimer, settings.batching?.isDefaultDelay === true ? begun : undefined),
       sweepTimer,
       budget,
       clock,

@@ -27,15 +27,20 @@ export const setUnsafe = <A>(ref: Ref.Ref<A>, value: A): void => void MutableRef
 
 /**
  * Returns a faster `histogram.updateUnsafe`, which goes by the histogram's key in the metric registry. Effect caches only a
- * metric's last key, and would rebuild it from the attributes whenever two consumers alternate.
+ * metric's last key, and would rebuild it from the attributes whenever two consumers alternate. A series that the registry
+ * lacks is created only if `mayRegister` says so.
  */
-export const updaterOf = (histogram: Metric.Histogram<number>, context: Context.Context<never>) => {
+export const updaterOf = (
+  histogram: Metric.Histogram<number>,
+  context: Context.Context<never>,
+  mayRegister: () => boolean
+) => {
   const registry = Context.get(context, Metric.MetricRegistry)
   let key: string | undefined
   return (value: number): void => {
     const series = registry.get(key ??= registryKeyOf(histogram, context))
-    if (series === undefined) histogram.updateUnsafe(value, context)
-    else series.hooks.update(value, context)
+    if (series !== undefined) series.hooks.update(value, context)
+    else if (mayRegister()) histogram.updateUnsafe(value, context)
   }
 }
 

@@ -39,6 +39,16 @@ describe("a meter's histogram", () => {
     assert.deepStrictEqual(sums(), [["a", 303], ["b", 30]])
   })
 
+  it("a value that comes after the meter's close leaves no series behind", () => {
+    const context = Context.make(Metric.MetricRegistry, new Map())
+    const meter = new Meter({ topic: "a" }, context)
+    const update = meter.histogram(histogram)
+    update(1)
+    meter.close()
+    update(1)
+    assert.deepStrictEqual(Metric.snapshotUnsafe(context), [])
+  })
+
   it("a histogram restarts after the application has cleared the registry", () => {
     const { registry, sums, updateAll } = start()
     updateAll()

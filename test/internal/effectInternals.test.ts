@@ -39,7 +39,7 @@ describe("src/internal/effectInternals.ts still fits this version of Effect", ()
   it("updaterOf: the registry has one entry for a histogram, whose hook records a value", () => {
     const context = Context.add(Context.empty(), Metric.MetricRegistry, new Map())
     const histogram = Metric.withAttributes(Metric.histogram("probe", { boundaries: [10] }), { topic: "t" })
-    const update = updaterOf(histogram, context)
+    const update = updaterOf(histogram, context, () => true)
     for (const value of [1, 2, 4]) update(value)
     assert.include(histogram.valueUnsafe(context), { count: 3, sum: 7 })
   })

@@ -8,21 +8,29 @@
 import type { SharedTimer } from "../../Client/sessions/sharedTimer.ts"
 import { callUserCode } from "../../internal/callUserCode.ts"
 
+type Sessions = ReadonlySet<{ readonly pipeline: { readonly pendingMessages: number } }>
+
+const haveOneMessage = (sessions: Sessions): boolean => {
+  let count = 0
+  for (const { pipeline } of sessions) if ((count += pipeline.pendingMessages) > 1) return false
+  return true
+}
+
 export class BatchDelay {
   private readonly timer: SharedTimer
-  /** Whether the producer has one message in flight. Undefined if the application has chosen the delay, which is then always kept. */
-  private readonly hasOneMessage: (() => boolean) | undefined
+  /** The producer's sessions. Undefined if the application has chosen the delay, which is then always kept. */
+  private readonly sessions: Sessions | undefined
   /** The batches of the present turn, while that is one with a lone receipt. */
   private ofThisTurn: Map<object, () => void> | undefined
 
-  constructor(timer: SharedTimer, hasOneMessage?: () => boolean) {
+  constructor(timer: SharedTimer, sessions?: Sessions) {
     this.timer = timer
-    this.hasOneMessage = hasOneMessage
+    this.sessions = sessions
   }
 
   /** Called before a session with one message in flight passes a receipt to its caller. */
   onLoneReceipt(): void {
-    if (this.ofThisTurn !== undefined || this.hasOneMessage?.() !== true) return
+    if (this.ofThisTurn !== undefined || this.sessions === undefined || !haveOneMessage(this.sessions)) return
     const batches = this.ofThisTurn = new Map<object, () => void>()
     setImmediate(() => {
       this.ofThisTurn = undefined

@@ -159,9 +159,8 @@ export class Meter {
     const { context } = this
     const bound = Metric.withAttributes(byConvention(metric, context), this.attributes)
     this.join(metric, {}, zero, () => ({ remove: () => Metric.removeUnsafe(bound, context) }))
-    const update = updaterOf(bound, context)
     // An update after closing would register the series again, and nothing would remove it.
-    return (value) => this.isClosed ? undefined : update(value)
+    return updaterOf(bound, context, () => !this.isClosed)
   }
 
   close(): void {
