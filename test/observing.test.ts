@@ -43,7 +43,9 @@ describe("docs/warnings.md", () => {
   it("the words that docs/warnings.md quotes are in the sources", () => {
     const joined = source.replace(/[`"] \+\s+[`"]/g, "")
     const quoted = sections.flatMap((section) =>
-      /^(?:Error: )?((?:`[^`]+`,?\s?)+)\./m.exec(section)?.[1].match(/[^`]+(?=`[,\s]|`$)/g) ?? []
+      [...section.matchAll(/\n\n(?:Error: )?((?:`[^`]+`,?\s?)+)\./g)].flatMap(([, quotes]) =>
+        quotes.match(/[^`]+(?=`[,\s]|`$)/g) ?? []
+      )
     )
     assert.isAbove(quoted.length, 90)
     for (const words of quoted) assert.isTrue(joined.includes(words), words)
