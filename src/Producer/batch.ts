@@ -148,7 +148,7 @@ export class Range implements Messages {
   }
 }
 
-/** The arrays of a literal could stop dying young, and `Array.of` is slow. */
+/** After one backlog, V8 would allocate the arrays of a literal in its old generation. It never does so for a rest parameter. */
 const listOf = (...ranges: Array<Range>) => ranges
 
 /** A finished batch, ready to be compressed and framed. */
@@ -251,6 +251,7 @@ export class BatchContainer implements BatchCollector {
   add(group: SendGroup, index: number, sequenceId: number): void {
     const item = group.item(index)
     const payload = payloadOf(item)
+    // With thousands of producers, a look into the empty array would be a cache miss.
     const last = this.count === 0 ? undefined : this.ranges.at(-1)
     // A first `push` would give the array 17 slots, and with many keys it mostly needs one.
     if (last === undefined) this.ranges = listOf(new Range(group, index, sequenceId))

@@ -497,7 +497,7 @@ export class ProducerSession implements ProducerHandler {
    * doesn't wait.
    */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
-    if (this.isOver || !this.pipeline.hasSends) return this.closeNow()
+    if (this.isOver || this.pipeline.isIdle) return this.closeNow()
     this.refuse()
     return Effect.andThen(
       Effect.raceFirst(

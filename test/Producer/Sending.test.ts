@@ -350,6 +350,17 @@ describe("Producer: resends and receipts", () => {
 })
 
 describe("Producer: flush and close", () => {
+  it.effect("a sender can flush at its receipt, although an earlier sender of its batch closes the producer at its own", () =>
+    Effect.gen(function*() {
+      const { producer } = yield* start()
+      const scope = yield* Scope.make()
+      const it = yield* Scope.provide(producer({ topic: textTopic, batching: { maxMessages: 2 } }), scope)
+      yield* Effect.all([
+        Effect.andThen(it.send("a"), Scope.close(scope, Exit.void)),
+        Effect.andThen(it.send("b"), it.flush)
+      ], all)
+    }).pipe(Effect.exit, Effect.map((exit) => assert.deepStrictEqual(exit, Exit.void))))
+
   it.effect("flush waits for all earlier sends, whether in flight or queued, and not for later ones", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()

@@ -185,7 +185,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
 
   yield* common.spool.checkFolder()
 
-  /** The full names of the given ones. Parsing a name at each send would cost a twentieth of it. */
+  /** The full names of the given ones. Parsing a name would take a large part of each send's time. */
   const fullNames = new BoundedMap<string, Result.Result<string, string>>(maxOpen)
   const topicOf = (name: string) => {
     const known = fullNames.get(name)

@@ -92,6 +92,11 @@ export class SendPipeline {
     return this.state.sends.size > 0
   }
 
+  /** Whether all sends have finished, and all their callers have been resumed. */
+  get isIdle(): boolean {
+    return !this.hasSends && !this.running && this.state.answers.length === 0
+  }
+
   get hasTransactionalInFlight(): boolean {
     return this.state.transactional.isInFlight
   }

@@ -159,7 +159,7 @@ export class Meter {
     const { context } = this
     const bound = Metric.withAttributes(byConvention(metric, context), this.attributes)
     this.join(metric, {}, zero, () => ({ remove: () => Metric.removeUnsafe(bound, context) }))
-    // An update after closing would register the series again, and nothing would remove it.
+    // A value after closing counts while another meter keeps the series. It must not register a series that nothing would remove.
     return updaterOf(bound, context, () => !this.isClosed)
   }
 

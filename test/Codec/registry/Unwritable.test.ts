@@ -105,9 +105,12 @@ describe("a producer is refused for", () => {
   }
   for (const [title, [make, why]] of Object.entries(cases)) {
     test(title, function*() {
-      const { message, reason } = yield* Effect.flip(produce(name, yield* make))
-      assert.strictEqual(reason._tag, "IncompatibleSchemaError")
-      assert.match(message, why)
+      const codec = yield* make
+      for (const attempt of ["first", "second"]) {
+        const { message, reason } = yield* Effect.flip(produce(name, codec))
+        assert.strictEqual(reason._tag, "IncompatibleSchemaError", attempt)
+        assert.match(message, why)
+      }
     })
   }
 })
