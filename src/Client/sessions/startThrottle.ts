@@ -8,7 +8,10 @@ import { Completion } from "../../internal/completion.ts"
 import { Fifo } from "../../internal/fifo.ts"
 
 const stepsPerTurn = 32
-/** While starts wait, the heap grows fast, and a turn must leave time for the collector. */
+/**
+ * The limit for a start, and for all steps while starts wait. The heap then grows fast, and a turn must leave time for the collector.
+ * The starts of one turn also get their answers in one turn.
+ */
 const stepsPerCrowdedTurn = 8
 /** A start gives way to other steps, but for no more turns than this. */
 const turnsPerStart = 8
@@ -48,19 +51,20 @@ export class StartThrottle {
 
   private through(queue: Fifo<Completion>): Effect.Effect<void> {
     return Effect.suspend(() => {
-      if (queue.length === 0 && this.take()) return Effect.void
+      if (queue.length === 0 && this.take(queue)) return Effect.void
       const turn = new Completion()
       queue.push(turn)
       return Effect.onInterrupt(turn.await, () => Effect.sync(() => turn.resolve(Effect.void)))
     })
   }
 
-  private take(): boolean {
+  private take(queue: Fifo<Completion>): boolean {
     if (this.steps === 0) {
       this.turnBegan = this.now()
       this.dispatcher.scheduleTask(this.nextTurn, 0)
     }
-    const most = this.starting.length > 0 ? Math.min(stepsPerTurn, this.weight * stepsPerCrowdedTurn) : stepsPerTurn
+    const isCrowded = queue === this.starting || this.starting.length > 0
+    const most = isCrowded ? Math.min(stepsPerTurn, this.weight * stepsPerCrowdedTurn) : stepsPerTurn
     return this.steps++ < most
   }
 
@@ -78,7 +82,7 @@ export class StartThrottle {
   /** Lets at most `most` callers go on. Those that were interrupted meanwhile cost no step. */
   private release(queue: Fifo<Completion>, most: number): void {
     while (queue.length > 0) {
-      if (!queue.peek()!.isDone && !(most-- > 0 && this.take())) return
+      if (!queue.peek()!.isDone && !(most-- > 0 && this.take(queue))) return
       queue.shift()!.resolve(Effect.void)
     }
   }

@@ -25,6 +25,16 @@ describe("the throttle of a client", () => {
       assert.isBelow(mostHalfOpen, 50)
     }))
 
+  it.effect("lets only a few of the first starts go on in their turn", () =>
+    Effect.gen(function*() {
+      const throttle = yield* makePace
+      let started = 0
+      const starts = Effect.replicateEffect(Effect.map(throttle.start, () => started++), 30, all)
+      const starting = yield* Effect.forkChild(starts, { startImmediately: true })
+      assert.isAtMost(started, 8)
+      assert.lengthOf(yield* Fiber.join(starting), 30)
+    }))
+
   it.effect("lets sessions start while other steps never end", () =>
     Effect.gen(function*() {
       const throttle = yield* makePace
