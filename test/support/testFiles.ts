@@ -46,12 +46,10 @@ export const quickWithBroker = ["test/conformance/basics.broker.test.ts"]
 export const costly = [
   // They start brokers of their own.
   "test/Clusters/clusters.broker.test.ts",
-  "test/Transaction/transactions.broker.test.ts",
   "test/chaos/chaos.broker.test.ts",
   "test/cli/roles.broker.test.ts",
   "test/conformance/http.broker.test.ts",
   "test/conformance/unreadable.broker.test.ts",
-  "test/scalable/pulsar.broker.test.ts",
   // It waits for a minute.
   "test/large/pauses.broker.test.ts",
   // It takes two minutes, and the gate has its cases on TestBroker.
