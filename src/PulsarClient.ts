@@ -39,7 +39,7 @@ import * as Backoff from "./Client/sessions/backoff.ts"
 import { CloseRequests } from "./Client/sessions/closeRequests.ts"
 import { SharedRequests } from "./Client/sessions/sharedRequests.ts"
 import { SharedTimers } from "./Client/sessions/sharedTimer.ts"
-import { StartThrottle } from "./Client/sessions/startThrottle.ts"
+import { OtherThrottle, StartThrottle, type Throttle } from "./Client/sessions/startThrottle.ts"
 import * as Supervisor from "./Client/sessions/supervisor.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
@@ -309,7 +309,7 @@ export interface Internals {
   readonly metrics: MetricScope
   readonly traps: Traps
   readonly pulse: Pulse
-  readonly throttle: StartThrottle
+  readonly throttle: Throttle
   readonly requests: SharedRequests
   readonly timers: SharedTimers
   readonly nextProducerId: () => number
@@ -475,7 +475,7 @@ export const make = Effect.fnUntraced(function*(
       metrics: new MetricScope(checked.metrics),
       traps: new Traps(),
       pulse,
-      throttle: new StartThrottle((yield* Scheduler.Scheduler).makeDispatcher()),
+      throttle: (yield* OtherThrottle) ?? new StartThrottle((yield* Scheduler.Scheduler).makeDispatcher()),
       requests: new SharedRequests(),
       timers: new SharedTimers(Effect.runForkWith(yield* Effect.context<never>())),
       nextProducerId: () => producerId++,

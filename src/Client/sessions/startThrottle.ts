@@ -2,6 +2,7 @@
  * Spreads the opening and closing of a client's sessions over turns of the event loop. Thousands in one turn would block it for
  * seconds, and the application shares it.
  */
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import type * as Scheduler from "effect/Scheduler"
 import { Completion } from "../../internal/completion.ts"
@@ -9,8 +10,8 @@ import { Fifo } from "../../internal/fifo.ts"
 
 const stepsPerTurn = 32
 /**
- * The limit for a start, and for all steps while starts wait. The heap then grows fast, and a turn must leave time for the collector.
- * The starts of one turn also get their answers in one turn.
+ * A start waits once its turn has had this many steps of any kind, and so do all steps while starts wait. Starts make the heap grow fast,
+ * so a turn must leave time for the collector. The starts of one turn also get their answers together, which makes another long turn.
  */
 const stepsPerCrowdedTurn = 8
 /** A start gives way to other steps, but for no more turns than this. */
@@ -20,6 +21,13 @@ const turnsPerStart = 8
  * until they time out.
  */
 const usualTurnMillis = 5
+
+export type Throttle = Pick<StartThrottle, "start" | "step">
+
+/** Replaces the throttle of a new client. `TestBroker.layer` sets it. */
+export const OtherThrottle = Context.Reference<Throttle | undefined>("effect-pulsar/Client/OtherThrottle", {
+  defaultValue: () => undefined
+})
 
 export class StartThrottle {
   private steps = 0
@@ -44,7 +52,7 @@ export class StartThrottle {
   readonly step: Effect.Effect<void> = this.through(this.waiting)
 
   /**
-   * The first step of a producer or consumer. A usual turn lets only one waiting caller go on, so that few are half open at a time.
+   * The first step of a producer or consumer. After the first few, a usual turn lets only one waiting caller go on, so that few are half open at a time.
    * The state of half-open ones survives collections of the young heap, and makes their pauses longer.
    */
   readonly start: Effect.Effect<void> = this.through(this.starting)

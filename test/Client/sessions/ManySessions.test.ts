@@ -50,9 +50,10 @@ describe("many sessions", () => {
     })
   )
 
-  it.effect(
-    "300 producers open and close over many turns of the event loop",
-    program(function*(_, broker) {
+  // Under a TestClock, `TestBroker.layer` has no throttle.
+  it.live("300 producers open and close over many turns of the event loop", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
       const perTurn: Array<number> = []
       const watch = Effect.sync(() => {
         perTurn.push(count(broker, "PARTITIONED_METADATA") + count(broker, "CLOSE_PRODUCER"))
@@ -66,8 +67,7 @@ describe("many sessions", () => {
       yield* Effect.andThen(Scope.close(scope, Exit.void), watch)
       assert.strictEqual(perTurn.reduce((sum, it) => sum + it), 600)
       assert.isAtMost(Math.max(...perTurn), 150)
-    })
-  )
+    }).pipe(Effect.scoped, Effect.provide(TestBroker.layer())))
 })
 
 describe(`run with ordering: "partition"`, () => {

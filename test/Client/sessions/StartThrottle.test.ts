@@ -1,5 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scheduler, Scope } from "effect"
+import { TestClock } from "effect/testing"
 import { StartThrottle } from "../../../src/Client/sessions/startThrottle.ts"
 import { Codec, Consumer, Producer, type PulsarClient, type PulsarError, Reader, Topic } from "../../../src/index.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
@@ -79,7 +80,20 @@ describe("the throttle of a client", () => {
       assert.isBelow(turns, 20)
     }))
 
-  it.effect("make fails when its scope closes before its turn", () =>
+  it.effect("forked workers of a test have subscribed after one adjust of the TestClock", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const topic = Topic.make("t", { codec: Codec.string })
+      let open = 0
+      for (let i = 0; i < 40; i++) {
+        yield* Effect.forkScoped(Effect.map(Consumer.make({ topic, subscription: `s${i}` }), () => open++))
+      }
+      yield* TestClock.adjust("1 second")
+      assert.strictEqual(open, 40)
+      assert.lengthOf(broker.commands.filter(({ type }) => type === "SUBSCRIBE"), 40)
+    }).pipe(Effect.scoped, Effect.provide(TestBroker.layer())))
+
+  it.live("make fails when its scope closes before its turn", () =>
     Effect.gen(function*() {
       const topic = Topic.make("t", { codec: Codec.string })
       const makes: ReadonlyArray<
