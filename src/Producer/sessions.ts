@@ -89,13 +89,19 @@ export const openSessions = Effect.fnUntraced(
       Effect.andThen(Effect.never),
       Effect.interruptible
     )
+    // Thousands of idle producers may close at once. The fibers and the timer of each warning would lengthen the collector's pauses.
+    const closingWithWarning = Effect.suspend(() =>
+      segments === undefined && begun.values().every(({ pipeline }) => pipeline.isIdle)
+        ? closing
+        : Effect.raceFirst(closing, warnIfSlow)
+    )
     yield* Effect.addFinalizer((exit) =>
       throttle.step.pipe(
         Effect.map(() => {
           isClosing = true
           begun.forEach((session) => session.refuse())
         }),
-        Effect.andThen(internals.ending(Effect.suspend(() => Effect.raceFirst(closing, warnIfSlow)))),
+        Effect.andThen(internals.ending(closingWithWarning)),
         Effect.andThen(throttle.step),
         Effect.andThen(Scope.close(scope, exit))
       )
