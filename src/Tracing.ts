@@ -116,16 +116,18 @@ export const shownIn = (span: Tracer.Span, cause: Cause.Cause<unknown>): Cause.C
 
 /**
  * @internal Every span of the package is made here. After a failure it ends with `error.type` and a cleaned copy of the error, and the
- * caller gets the original.
+ * caller gets the original. `onFailure` is called for an interruption too.
  */
 export const inSpan = <A, E, R>(
   name: string,
   options: Tracer.SpanOptionsNoTrace,
-  work: (span: Tracer.Span) => Effect.Effect<A, E, R>
+  work: (span: Tracer.Span) => Effect.Effect<A, E, R>,
+  onFailure?: (span: Tracer.Span) => void
 ): Effect.Effect<A, E, R> =>
   Effect.useSpan(name, options, (span) =>
     Effect.onError(work(span), (cause) =>
       Effect.withFiber((fiber) => {
+        onFailure?.(span)
         if (Cause.hasInterruptsOnly(cause)) return Effect.void
         span.attribute("error.type", typeOf(unwrapUnknown(Cause.squash(cause))))
         const isTimed = fiber.getRef(References.TracerTimingEnabled)

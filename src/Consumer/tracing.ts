@@ -69,15 +69,9 @@ const inHandlerSpan = <A, E, R>(
   options: Tracer.SpanOptionsNoTrace,
   work: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> =>
-  inSpan(
-    name,
-    options,
-    (span) =>
-      Effect.catchCause(Effect.provideService(work, Tracer.ParentSpan, span), (cause) => {
-        for (const message of messages) failedSpans.set(message, span)
-        return Effect.failCause(cause)
-      })
-  )
+  inSpan(name, options, (span) => Effect.provideService(work, Tracer.ParentSpan, span), (span) => {
+    for (const message of messages) failedSpans.set(message, span)
+  })
 
 const annotationsOf = (
   messages: ReadonlyArray<Envelope>,
