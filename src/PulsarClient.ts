@@ -39,12 +39,13 @@ import * as Backoff from "./Client/sessions/backoff.ts"
 import { CloseRequests } from "./Client/sessions/closeRequests.ts"
 import { SharedRequests } from "./Client/sessions/sharedRequests.ts"
 import { SharedTimers } from "./Client/sessions/sharedTimer.ts"
-import { OtherThrottle, StartThrottle, type Throttle } from "./Client/sessions/startThrottle.ts"
+import { StartThrottle } from "./Client/sessions/startThrottle.ts"
 import * as Supervisor from "./Client/sessions/supervisor.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
 import { metered } from "./internal/metrics/meter.ts"
 import { gauge } from "./internal/metrics/metricNames.ts"
+import { monotonicMillis } from "./internal/monotonicMillis.ts"
 import { sleepOnEitherClock } from "./internal/sleepOnEitherClock.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import { type Configurable, readConfigs } from "./options/configurable.ts"
@@ -309,7 +310,7 @@ export interface Internals {
   readonly metrics: MetricScope
   readonly traps: Traps
   readonly pulse: Pulse
-  readonly throttle: Throttle
+  readonly throttle: StartThrottle
   readonly requests: SharedRequests
   readonly timers: SharedTimers
   readonly nextProducerId: () => number
@@ -419,7 +420,8 @@ export const make = Effect.fnUntraced(function*(
     closeRequests: new CloseRequests()
   }
   const board = yield* ConnectionState.board({ canIdle: true })
-  const activity = new Activity(yield* Clock.Clock)
+  const clock = yield* Clock.Clock
+  const activity = new Activity(clock)
   const budget = new MemoryBudget(checked.memoryLimit)
   const lookups = {
     maxRedirects: checked.maxLookupRedirects,
@@ -475,7 +477,7 @@ export const make = Effect.fnUntraced(function*(
       metrics: new MetricScope(checked.metrics),
       traps: new Traps(),
       pulse,
-      throttle: (yield* OtherThrottle) ?? new StartThrottle((yield* Scheduler.Scheduler).makeDispatcher()),
+      throttle: new StartThrottle((yield* Scheduler.Scheduler).makeDispatcher(), () => monotonicMillis(clock)),
       requests: new SharedRequests(),
       timers: new SharedTimers(Effect.runForkWith(yield* Effect.context<never>())),
       nextProducerId: () => producerId++,

@@ -23,7 +23,7 @@ import type { Client } from "./segments/brokerWatch.ts"
 import type { Layout, Segment } from "./segments/layout.ts"
 import { askLayout, type LayoutWatch, watchLayout } from "./segments/layoutWatch.ts"
 import type { SharedRequests } from "./sessions/sharedRequests.ts"
-import type { Throttle } from "./sessions/startThrottle.ts"
+import type { StartThrottle } from "./sessions/startThrottle.ts"
 import * as Supervisor from "./sessions/supervisor.ts"
 
 /** A topic, or one partition or segment of it. */
@@ -238,7 +238,7 @@ const countUnlessDeleted = (
 /** @internal Opens the session of a part, and keeps it open. See `Supervisor.run`. */
 export const supervise = (
   part: Part,
-  client: Client & { readonly throttle: Throttle; readonly requests: SharedRequests },
+  client: Client & { readonly throttle: StartThrottle; readonly requests: SharedRequests },
   own: Omit<Supervisor.Options, keyof Client | "topic" | "share" | "verify" | "verifyQuickly">
 ) => {
   const { backoff, clusters, lookup, operationTimeout, outages, throttle, pool, requests } = client

@@ -10,7 +10,7 @@ import * as Scope from "effect/Scope"
 import type { Part } from "../Client/parts.ts"
 import * as Parts from "../Client/parts.ts"
 import type { LayoutWatch } from "../Client/segments/layoutWatch.ts"
-import type { Throttle } from "../Client/sessions/startThrottle.ts"
+import type { StartThrottle } from "../Client/sessions/startThrottle.ts"
 import type { Deadline } from "../Client/sessions/supervisor.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type * as PulsarError from "../PulsarError.ts"
@@ -75,7 +75,7 @@ interface Options {
   ) => Effect.Effect<ConsumerSession, PulsarError.PulsarError, Scope.Scope>
   readonly isOfRetry: (part: Part) => boolean
   readonly queue: MessageQueue
-  readonly throttle: Throttle
+  readonly throttle: StartThrottle
 }
 
 const openingOf = (ofSegment: SegmentOpening) => ({

@@ -17,7 +17,7 @@ import type { MemoryBudget } from "../Client/memoryBudget.ts"
 import { explainRefusal, mayBeScalable } from "../Client/segments/scalableTopics.ts"
 import { type Lost, SessionState } from "../Client/sessions/sessionState.ts"
 import type { SharedTimer } from "../Client/sessions/sharedTimer.ts"
-import type { Throttle } from "../Client/sessions/startThrottle.ts"
+import type { StartThrottle } from "../Client/sessions/startThrottle.ts"
 import type { AutoProduce } from "../Codec/model.ts"
 import type { Change } from "../ConnectionState.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
@@ -70,7 +70,7 @@ interface Deps {
   readonly budget: MemoryBudget
   readonly clock: Clock.Clock
   readonly lookup: Lookup
-  readonly throttle?: Throttle | undefined
+  readonly throttle?: StartThrottle | undefined
   readonly runFork: RunFork
   readonly emit: Emit | undefined
   readonly encryption?: PayloadEncryption | undefined

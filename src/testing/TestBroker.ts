@@ -19,7 +19,6 @@ import type * as Scope from "effect/Scope"
 import type * as Socket from "effect/socket/Socket"
 import type { TestClock } from "effect/testing"
 import { OtherPulse } from "../Client/observing/pulse.ts"
-import { OtherThrottle } from "../Client/sessions/startThrottle.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import * as Frame from "../Protocol/frame.ts"
 import type { BaseCommandInput, MessageMetadataInput } from "../Protocol/PulsarApiGenerated.js"
@@ -552,8 +551,6 @@ export const layer = (
       Effect.provideService(Transport, memoryTransport(broker)),
       Effect.provideService(PulsarClient.LongestGathering, Duration.zero),
       Effect.provideService(OtherPulse, pulse),
-      // `TestClock.adjust` waits only for a few turns of the event loop, so forked workers would still be opening after it.
-      Effect.provideService(OtherThrottle, isTestClock(clock) ? { start: Effect.void, step: Effect.void } : undefined),
       Effect.provideService(PulsarClient.Ending, letTimePass)
     )
     const admin = yield* Effect.provideService(

@@ -2,17 +2,13 @@
  * Spreads the opening and closing of a client's sessions over turns of the event loop. Thousands in one turn would block it for
  * seconds, and the application shares it.
  */
-import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import type * as Scheduler from "effect/Scheduler"
 import { Completion } from "../../internal/completion.ts"
 import { Fifo } from "../../internal/fifo.ts"
 
 const stepsPerTurn = 32
-/**
- * A start waits once its turn has had this many steps of any kind, and so do all steps while starts wait. Starts make the heap grow fast,
- * so a turn must leave time for the collector. The starts of one turn also get their answers together, which makes another long turn.
- */
+/** While starts wait, the heap grows fast, and a turn must leave time for the collector. */
 const stepsPerCrowdedTurn = 8
 /** A start gives way to other steps, but for no more turns than this. */
 const turnsPerStart = 8
@@ -22,13 +18,6 @@ const turnsPerStart = 8
  */
 const usualTurnMillis = 5
 
-export type Throttle = Pick<StartThrottle, "start" | "step">
-
-/** Replaces the throttle of a new client. `TestBroker.layer` sets it. */
-export const OtherThrottle = Context.Reference<Throttle | undefined>("effect-pulsar/Client/OtherThrottle", {
-  defaultValue: () => undefined
-})
-
 export class StartThrottle {
   private steps = 0
   private turns = 0
@@ -37,14 +26,25 @@ export class StartThrottle {
   /** How many turns the current one counts for. */
   private weight = 1
   private turnBegan = 0
+  /**
+   * From this time on, the current turn counts as crowded for a start. Slow starts would make it long, and also the turn of their answers.
+   * It goes by the Clock, because a TestClock's `adjust` waits only for a few turns, and forked workers must have opened by then.
+   */
+  private crowdedAt = 0
   /** How long the last turns took. One long turn is no sign of a busy loop: it may be a pause of the collector. */
   private turnMillis = [0, 0, 0]
   private readonly dispatcher: Scheduler.SchedulerDispatcher
+  private readonly clockMillis: () => number
   private readonly now: () => number
 
-  /** `now` is the real time in milliseconds, also under a test's clock. */
-  constructor(dispatcher: Scheduler.SchedulerDispatcher, now: () => number = () => performance.now()) {
+  /** `clockMillis` reads the client's Clock. `now` is the real time in milliseconds, also under a test's clock. */
+  constructor(
+    dispatcher: Scheduler.SchedulerDispatcher,
+    clockMillis: () => number,
+    now: () => number = () => performance.now()
+  ) {
     this.dispatcher = dispatcher
+    this.clockMillis = clockMillis
     this.now = now
   }
 
@@ -52,7 +52,7 @@ export class StartThrottle {
   readonly step: Effect.Effect<void> = this.through(this.waiting)
 
   /**
-   * The first step of a producer or consumer. After the first few, a usual turn lets only one waiting caller go on, so that few are half open at a time.
+   * The first step of a producer or consumer. A usual turn lets only one waiting caller go on, so that few are half open at a time.
    * The state of half-open ones survives collections of the young heap, and makes their pauses longer.
    */
   readonly start: Effect.Effect<void> = this.through(this.starting)
@@ -69,9 +69,10 @@ export class StartThrottle {
   private take(queue: Fifo<Completion>): boolean {
     if (this.steps === 0) {
       this.turnBegan = this.now()
+      this.crowdedAt = this.clockMillis() + usualTurnMillis
       this.dispatcher.scheduleTask(this.nextTurn, 0)
     }
-    const isCrowded = queue === this.starting || this.starting.length > 0
+    const isCrowded = this.starting.length > 0 || (queue === this.starting && this.clockMillis() >= this.crowdedAt)
     const most = isCrowded ? Math.min(stepsPerTurn, this.weight * stepsPerCrowdedTurn) : stepsPerTurn
     return this.steps++ < most
   }

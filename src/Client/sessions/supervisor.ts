@@ -34,7 +34,7 @@ import type { Cluster, Lookup } from "../lookup/lookup.ts"
 import { type Outages, settledMillis, whyOf } from "../observing/outages.ts"
 import * as Backoff from "./backoff.ts"
 import type { Lost, SessionState } from "./sessionState.ts"
-import type { Throttle } from "./startThrottle.ts"
+import type { StartThrottle } from "./startThrottle.ts"
 
 /** The lookup service and the connection pool of one cluster. */
 export interface Route {
@@ -90,7 +90,7 @@ export interface Options {
   /** For a session that first opens long after its topic was looked up: the cluster of that lookup. It is verified too. */
   readonly foundOn?: Route | undefined
   /** Spreads out the sessions whose lookups one socket read has answered. */
-  readonly throttle?: Throttle | undefined
+  readonly throttle?: StartThrottle | undefined
   /** Shares the lookups of a reconnect with the client's other sessions. */
   readonly share?:
     | (<A>(key: string, request: Effect.Effect<A, PulsarError>) => Effect.Effect<A, PulsarError>)

@@ -50,10 +50,9 @@ describe("many sessions", () => {
     })
   )
 
-  // Under a TestClock, `TestBroker.layer` has no throttle.
-  it.live("300 producers open and close over many turns of the event loop", () =>
-    Effect.gen(function*() {
-      const broker = yield* TestBroker.TestBroker
+  it.effect(
+    "300 producers open and close over many turns of the event loop",
+    program(function*(_, broker) {
       const perTurn: Array<number> = []
       const watch = Effect.sync(() => {
         perTurn.push(count(broker, "PARTITIONED_METADATA") + count(broker, "CLOSE_PRODUCER"))
@@ -67,7 +66,8 @@ describe("many sessions", () => {
       yield* Effect.andThen(Scope.close(scope, Exit.void), watch)
       assert.strictEqual(perTurn.reduce((sum, it) => sum + it), 600)
       assert.isAtMost(Math.max(...perTurn), 150)
-    }).pipe(Effect.scoped, Effect.provide(TestBroker.layer())))
+    })
+  )
 })
 
 describe(`run with ordering: "partition"`, () => {

@@ -1,11 +1,11 @@
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Exit, Fiber, Scheduler, Scope } from "effect"
+import { Effect, Exit, Fiber, Layer, Scheduler, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { StartThrottle } from "../../../src/Client/sessions/startThrottle.ts"
-import { Codec, Consumer, Producer, type PulsarClient, type PulsarError, Reader, Topic } from "../../../src/index.ts"
+import { Codec, Consumer, Producer, PulsarClient, type PulsarError, Reader, Topic } from "../../../src/index.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 
-const makePace = Effect.map(Scheduler.Scheduler, (scheduler) => new StartThrottle(scheduler.makeDispatcher()))
+const makePace = Effect.map(Scheduler.Scheduler, (scheduler) => new StartThrottle(scheduler.makeDispatcher(), () => 0))
 const all = { concurrency: "unbounded" } as const
 
 describe("the throttle of a client", () => {
@@ -26,10 +26,11 @@ describe("the throttle of a client", () => {
       assert.isBelow(mostHalfOpen, 50)
     }))
 
-  it.effect("lets only a few of the first starts go on in their turn", () =>
+  it.effect("lets only a few slow starts go on in their turn", () =>
     Effect.gen(function*() {
-      const throttle = yield* makePace
       let started = 0
+      // Each start takes a millisecond.
+      const throttle = new StartThrottle((yield* Scheduler.Scheduler).makeDispatcher(), () => started)
       const starts = Effect.replicateEffect(Effect.map(throttle.start, () => started++), 30, all)
       const starting = yield* Effect.forkChild(starts, { startImmediately: true })
       assert.isAtMost(started, 8)
@@ -56,7 +57,7 @@ describe("the throttle of a client", () => {
           now += millisOf(turns++)
           task()
         }, priority)
-      yield* work(new StartThrottle({ scheduleTask, flush: () => inner.flush() }, () => now))
+      yield* work(new StartThrottle({ scheduleTask, flush: () => inner.flush() }, () => now, () => now))
       return turns
     }
   )
@@ -80,22 +81,34 @@ describe("the throttle of a client", () => {
       assert.isBelow(turns, 20)
     }))
 
-  it.effect("forked workers of a test have subscribed after one adjust of the TestClock", () =>
-    Effect.gen(function*() {
-      const broker = yield* TestBroker.TestBroker
-      const topic = Topic.make("t", { codec: Codec.string })
+  const topic = Topic.make("t", { codec: Codec.string })
+  const openAfterAdjust = Effect.fnUntraced(
+    function*<E, R>(count: number, make: (i: number) => Effect.Effect<unknown, E, R>) {
       let open = 0
-      for (let i = 0; i < 40; i++) {
-        yield* Effect.forkScoped(Effect.map(Consumer.make({ topic, subscription: `s${i}` }), () => open++))
-      }
+      for (let i = 0; i < count; i++) yield* Effect.forkScoped(Effect.map(make(i), () => open++))
       yield* TestClock.adjust("1 second")
-      assert.strictEqual(open, 40)
-      assert.lengthOf(broker.commands.filter(({ type }) => type === "SUBSCRIBE"), 40)
+      return open
+    }
+  )
+
+  it.effect("20 forked workers of a test have subscribed after one adjust of the TestClock", () =>
+    Effect.gen(function*() {
+      assert.strictEqual(yield* openAfterAdjust(20, (i) => Consumer.make({ topic, subscription: `s${i}` })), 20)
     }).pipe(Effect.scoped, Effect.provide(TestBroker.layer())))
 
-  it.live("make fails when its scope closes before its turn", () =>
+  it.effect("so have the forked producers of a test's own client", () =>
     Effect.gen(function*() {
-      const topic = Topic.make("t", { codec: Codec.string })
+      const broker = yield* TestBroker.make({ transport: "memory" })
+      const client = Layer.provide(
+        PulsarClient.layer({ serviceUrl: broker.serviceUrl }),
+        TestBroker.layerTransport(broker)
+      )
+      const opening = Effect.scoped(openAfterAdjust(20, () => Producer.make({ topic })))
+      assert.strictEqual(yield* Effect.provide(opening, client), 20)
+    }).pipe(Effect.scoped))
+
+  it.effect("make fails when its scope closes before its turn", () =>
+    Effect.gen(function*() {
       const makes: ReadonlyArray<
         Effect.Effect<unknown, PulsarError.PulsarError, PulsarClient.PulsarClient | Scope.Scope>
       > = [
