@@ -23,8 +23,21 @@ import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 /** @internal The property that names the span in which a message was sent. */
 export const parentProperty = "traceparent"
 const stateProperty = "tracestate"
+
+const hexDigits = Uint8Array.from({ length: 128 }, (_, code) => Number(/[0-9a-f]/.test(String.fromCharCode(code))))
+
+/** It has no branch on a digit. On random digits, the processor would often mispredict those of a regular expression. */
+const isHex = (text: string, start: number, end: number): boolean => {
+  let all = 1
+  for (let i = start; i < end; i++) all &= hexDigits[text.charCodeAt(i)]
+  return all === 1
+}
+
+const parentLayout = /^00-(?!0{32}).{32}-(?!0{16}).{16}-..$/
+
 /** Version 00 of `traceparent`: a trace id and a span id that are not zero, and flags. */
-const parentFormat = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/
+const isParent = (text: string): boolean =>
+  parentLayout.test(text) && isHex(text, 3, 35) && isHex(text, 36, 52) && isHex(text, 53, 55)
 
 /** The `tracestate` that other systems added to a trace. It is forwarded unchanged. */
 class TraceState extends Context.Service<TraceState, string>()("effect-pulsar/Tracing/TraceState") {}
@@ -52,7 +65,7 @@ export const parentOf = (
   { properties }: { readonly properties: Readonly<Record<string, string>> }
 ): Tracer.ExternalSpan | undefined => {
   const { [parentProperty]: parent, [stateProperty]: state } = properties
-  return parent === undefined || !parentFormat.test(parent) ? undefined : Tracer.externalSpan({
+  return parent === undefined || !isParent(parent) ? undefined : Tracer.externalSpan({
     traceId: parent.slice(3, 35),
     spanId: parent.slice(36, 52),
     sampled: "13579bdf".includes(parent[54]),

@@ -197,6 +197,21 @@ describe("tracing", () => {
       assert.deepStrictEqual(spans, [])
     }))
 
+  it("Tracing.parentOf takes only version 00 with lowercase hexadecimal digits, and no id that is zero", () => {
+    const isTaken = (traceparent: string) => Tracing.parentOf({ properties: { traceparent } }) !== undefined
+    const [trace, span] = ["0123456789abcdef".repeat(2), "fedcba9876543210"]
+    const valid = `00-${trace}-${span}-01`
+    assert.isTrue(isTaken(valid))
+    for (let at = 0; at < valid.length; at++) {
+      for (const other of ["", "/", ":", "`", "g", "A", "\n", "\u00e1", "\u0161", "00"]) {
+        const changed = valid.slice(0, at) + other + valid.slice(at + 1)
+        assert.isFalse(isTaken(changed), changed)
+      }
+    }
+    const zeros = [valid.replace(trace, "0".repeat(32)), valid.replace(span, "0".repeat(16))]
+    assert.deepStrictEqual([...zeros, `01${valid.slice(2)}`, `${valid}\n`].filter(isTaken), [])
+  })
+
   it.effect("Tracing.parentOf gives the send span of a message that is received outside run", () =>
     Effect.gen(function*() {
       const { spans, within } = recorder()
