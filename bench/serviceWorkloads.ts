@@ -7,7 +7,7 @@ import { join } from "node:path"
 import { admin } from "../test/pulsar/admin.ts"
 import type { RunningBroker } from "../test/pulsar/broker.ts"
 import { buildFolder, type Clients, type Settings } from "./clients.ts"
-import { type Client, type Command, Results, runDriver, takeTurns } from "./table.ts"
+import { type Client, type Command, type Meet, Results, runDriver, takeTurns } from "./table.ts"
 
 const workloads = [
   { name: "JSON", format: "json", count: 400_000, kind: "" },
@@ -34,7 +34,7 @@ const withBothApis = (clients: Clients) => [
 ]
 
 /** What a row does in one round. */
-type Turn = (label: string, command: Command) => Promise<void>
+type Turn = (label: string, command: Command, meet: Meet) => Promise<void>
 
 /** In each round a client fills a new topic, and reads it. */
 export const compareServices = async ({ choose, clients, only, scale, ...turns }: Settings, broker: RunningBroker) => {
@@ -46,21 +46,23 @@ export const compareServices = async ({ choose, clients, only, scale, ...turns }
       : [broker.serviceUrl, ...kind.includes("encrypted") ? [writeKeys()] : []]
     const results = { produce: new Results(), consume: new Results() }
     const argsOf = (mode: string) => [mode, format, String(count), ...file]
-    const produceAndConsume: Turn = async (label, command) => {
+    const produceAndConsume: Turn = async (label, command, meet) => {
       await results.produce.measure(label, [...command, ...argsOf(`produce${kind}`)])
+      await meet()
       await results.consume.measure(label, [...command, ...argsOf(`consume${kind}`)])
     }
     const consumeWithGen: Turn = (label, command) =>
       results.consume.measure(label, [...command, ...argsOf("consume-gen")])
-    const fillAndConsumeWithGen: Turn = async (label, command) => {
+    const fillAndConsumeWithGen: Turn = async (label, command, meet) => {
       await runDriver([...command, ...argsOf("produce")])
-      await consumeWithGen(label, command)
+      await meet()
+      await consumeWithGen(label, command, meet)
     }
-    const onNewTopic = (turn: Turn): Turn => async (label, command) => {
+    const onNewTopic = (turn: Turn): Turn => async (label, command, meet) => {
       const topic = `bench-${randomUUID()}`
       await api.createPartitionedTopic(topic, 8)
       await api.createSubscription(topic, "keep", "earliest")
-      await turn(label, [...command, url, topic])
+      await turn(label, [...command, url, topic], meet)
       await api.deleteTopic(topic, true)
     }
     // The driver with promises has no tracing.
@@ -75,7 +77,7 @@ export const compareServices = async ({ choose, clients, only, scale, ...turns }
       ...kind === "" || kind === "-traced" ? [{ label: "no client", command: floor, turn: produceAndConsume }] : [],
       ...kind === "" ? [{ label: "no client, `Effect.gen`", command: floor, turn: consumeWithGen }] : []
     ]
-    await takeTurns(choose(rows), turns, ({ command, label, turn }) => turn(label, command))
+    await takeTurns(choose(rows), turns, ({ command, label, turn }, meet) => turn(label, command, meet))
     for (const [mode, result] of Object.entries(results)) result.print(`${mode} ${name}`, count)
   }
 }

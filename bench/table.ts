@@ -26,11 +26,22 @@ export const inTurns = <Row>(rows: ReadonlyArray<Row>, rounds: number): Readonly
 export const takeTurns = async <Row extends Client>(
   rows: ReadonlyArray<Row>,
   { rounds, together }: { readonly rounds: number; readonly together: boolean },
-  turn: (row: Row) => Promise<void>
+  turn: (row: Row, meet: Meet) => Promise<void>
 ): Promise<void> => {
   const groups = [...Map.groupBy(rows, (row) => together ? row.twin ?? row : row).values()]
-  for (const group of inTurns(groups, rounds)) await Promise.all(group.map(turn))
+  for (const group of inTurns(groups, rounds)) {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    let missing = group.length
+    const meet = () => {
+      if (--missing === 0) resolve()
+      return promise
+    }
+    await Promise.all(group.map((row) => turn(row, meet)))
+  }
 }
+
+/** Waits for the rows that share the core, once in a turn. Otherwise a row that lags would have the core to itself at its end. */
+export type Meet = () => Promise<void>
 
 /** Undefined when the driver fails. */
 export const runDriver = async ([program, ...args]: Command): Promise<Figures | undefined> => {
