@@ -7,6 +7,7 @@
  */
 import * as Result from "effect/Result"
 import { asBuffer } from "../internal/bytes.ts"
+import { keepShape } from "../internal/keepShape.ts"
 import { fromPairs, type Properties } from "../internal/properties.ts"
 import { OwningReader } from "./owningReader.ts"
 import { pulsar, type SingleMessageMetadata } from "./PulsarApiGenerated.js"
@@ -246,6 +247,8 @@ class MetadataScanner {
     return -1
   }
 }
+
+keepShape(new MetadataScanner(new Uint8Array(0)))
 
 /** Every message of a batch as an object. The payloads are views. */
 export const readBatch = (bytes: Uint8Array, count: number) =>

@@ -6,6 +6,7 @@
  */
 import protobuf from "protobufjs/minimal.js"
 import { asBuffer } from "../internal/bytes.ts"
+import { keepShape } from "../internal/keepShape.ts"
 import { RecentTexts } from "../internal/shortText.ts"
 
 const BufferReader: new(bytes: Uint8Array) => protobuf.Reader = protobuf.BufferReader
@@ -60,3 +61,5 @@ export class OwningReader extends BufferReader {
     return copy
   }
 }
+
+keepShape(new OwningReader(new Uint8Array(0), 0))

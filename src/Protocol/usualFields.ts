@@ -5,6 +5,7 @@
  * The generated codec makes an object for each field. Those objects would live as long as the message, and a handler
  * that calls `Effect.gen` keeps its message until the next full garbage collection.
  */
+import { keepShape } from "../internal/keepShape.ts"
 import type { Properties } from "../internal/properties.ts"
 import { readShortText, RecentTexts } from "../internal/shortText.ts"
 import { propertiesOf, sharedPairs } from "./repeatedMetadata.ts"
@@ -94,3 +95,5 @@ export class UsualFields {
     return readShortText(this.bytes, start, length) ?? this.bytes.toString("utf8", start, this.at)
   }
 }
+
+keepShape(new UsualFields(Buffer.alloc(0), 0, 0))

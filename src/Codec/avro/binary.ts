@@ -4,8 +4,9 @@
  * `Input` checks every length against the bytes that are left. It allocates nothing by an announced size.
  */
 import { Buffer } from "node:buffer"
+import { keepShape } from "../../internal/keepShape.ts"
 import { maxShortLength, readShortText, writeShortText } from "../../internal/shortText.ts"
-import type { Budget } from "../memory/decodeLimit.ts"
+import { Budget } from "../memory/decodeLimit.ts"
 import { SharedOutput } from "../memory/sharedOutput.ts"
 import { maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { utf8 } from "../plainData.ts"
@@ -128,6 +129,8 @@ export class Input {
     }
   }
 }
+
+keepShape(new Input(new Uint8Array(0), new Budget([], 0)))
 
 export class Output extends SharedOutput {
   private depth = 0

@@ -3,6 +3,7 @@
  *
  * It gives up at white space, at a key that the schema lacks, and at a number that `JSON.parse` may round.
  */
+import { keepShape } from "../../internal/keepShape.ts"
 import { maxShortLength, readShortText } from "../../internal/shortText.ts"
 import type { Generated } from "../generated/onceUsedOften.ts"
 import { type Shape, type Struct, tagsOf, type Union } from "../generated/shape.ts"
@@ -140,6 +141,8 @@ class JsonInput {
     return utf8.decode(this.bytes.subarray(this.at, this.at = end))
   }
 }
+
+keepShape(new JsonInput(new Uint8Array(0)))
 
 export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> | undefined => {
   if (root.kind === "delegated") return undefined

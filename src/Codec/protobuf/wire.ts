@@ -5,6 +5,7 @@
  * `Reader` is used here.
  */
 import protobuf from "protobufjs/minimal.js"
+import { keepShape } from "../../internal/keepShape.ts"
 import type { Long } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
 import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
@@ -164,6 +165,8 @@ class MessageReader {
     }
   }
 }
+
+keepShape(new MessageReader(new Uint8Array(0)))
 
 export const readMessage = (shape: Shape, bytes: Uint8Array): PlainObject => {
   const reader = new MessageReader(bytes)
