@@ -29,6 +29,7 @@ const hexDigits = Uint8Array.from({ length: 128 }, (_, code) => Number(/[0-9a-f]
 /** It has no branch on a digit. On random digits, the processor would often mispredict those of a regular expression. */
 const isHex = (text: string, start: number, end: number): boolean => {
   let all = 1
+  // A character beyond the table gives undefined, which counts as 0.
   for (let i = start; i < end; i++) all &= hexDigits[text.charCodeAt(i)]
   return all === 1
 }

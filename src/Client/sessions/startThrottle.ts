@@ -28,7 +28,7 @@ export class StartThrottle {
   private turnBegan = 0
   /**
    * From this time on, the current turn counts as crowded for a start. Slow starts would make it long, and also the turn of their answers.
-   * It goes by the Clock, because a TestClock's `adjust` waits only for a few turns, and forked workers must have opened by then.
+   * It goes by the Clock, because a TestClock's `adjust` waits only for a few turns, and a test's first 30 or so forked workers must have opened by then.
    */
   private crowdedAt = 0
   /** How long the last turns took. One long turn is no sign of a busy loop: it may be a pause of the collector. */
