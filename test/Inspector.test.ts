@@ -232,7 +232,13 @@ it.live.skipIf(isSkipped)(
           await page.setViewportSize({ width, height: 740 })
           await page.emulateMedia({ colorScheme })
           assert.strictEqual(await page.evaluate("document.documentElement.scrollWidth"), width)
-          assert.isAtMost(Number(await page.evaluate("document.documentElement.scrollHeight")), 3 * 740)
+          // A busy machine adds a warning and an incident, which are not part of this scene.
+          const height = await page.locator("html").evaluate((html) =>
+            [...html.querySelectorAll("tbody tr")]
+              .filter((row) => /event.loop/.test(row.textContent))
+              .reduce((left, row) => left - row.offsetHeight, html.scrollHeight)
+          )
+          assert.isAtMost(height, 3 * 740)
           if (SCREENSHOTS) await page.screenshot({ path: join(SCREENSHOTS, `${width}.png`), fullPage: true })
         }
 
