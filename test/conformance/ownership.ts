@@ -73,24 +73,37 @@ export const ownership = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("a partitioned topic that is deleted ends its producers, consumers and readers, and can be made again", (broker) =>
-      Effect.forEach(numbers(3), () =>
-        Effect.scoped(Effect.gen(function*() {
-          const topic = textTopic()
-          yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 4))
-          const consumer = yield* Consumer.make({ topic, subscription: "s" })
-          const reader = yield* Reader.make({ topic, start: "latest" })
-          const producer = yield* Producer.make({ topic })
-          yield* Effect.promise(() => broker.deleteTopic(topic.name))
-          for (const call of [consumer.receive, reader.readNext, producer.send("a")]) {
-            const error = yield* Effect.timeout(
-              Effect.flip(Effect.asVoid<unknown, PulsarError.PulsarError, never>(call)),
-              "20 seconds"
-            )
-            assert.strictEqual(error.reason._tag, "TopicNotFoundError")
-          }
+    const deleteInUse = Effect.fnUntraced(function*(broker: Broker) {
+      const topic = textTopic()
+      yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 4))
+      const consumer = yield* Consumer.make({ topic, subscription: "s" })
+      const reader = yield* Reader.make({ topic, start: "latest" })
+      const producer = yield* Producer.make({ topic })
+      yield* Effect.promise(() => broker.deleteTopic(topic.name))
+      for (const call of [consumer.receive, reader.readNext, producer.send("a")]) {
+        const error = yield* Effect.timeout(
+          Effect.flip(Effect.asVoid<unknown, PulsarError.PulsarError, never>(call)),
+          "20 seconds"
+        )
+        assert.strictEqual(error.reason._tag, "TopicNotFoundError")
+      }
+      return topic
+    })
+
+    test("a partitioned topic that is deleted ends its producers, consumers and readers", (broker) =>
+      Effect.forEach(numbers(3), () => Effect.scoped(deleteInUse(broker))))
+
+    // A session checks its partition and then opens it, in two requests. A deletion between them leaves that partition
+    // behind (docs/broker-issues.md). With this backoff, the sessions reconnect after the deletion.
+    test(
+      "a reconnect after the deletion of a partitioned topic creates no partition, so it can be made again",
+      (broker) =>
+        Effect.gen(function*() {
+          const topic = yield* deleteInUse(broker)
           yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 2))
-        }))))
+        }),
+      { backoff: { initial: "4 seconds", max: "4 seconds" } }
+    )
 
     test("recreating a topic with partitions fails its existing consumer", (broker) =>
       Effect.gen(function*() {
