@@ -54,6 +54,8 @@ export const costly = [
   "test/large/pauses.broker.test.ts",
   // It takes two minutes, and the gate has its cases on TestBroker.
   "test/conformance/continuity.broker.test.ts",
+  // It takes as long, on a broker of its own.
+  "test/scalable/pulsar.broker.test.ts",
   // It unloads topics dozens of times.
   "test/conformance/rollovers.broker.test.ts",
   // They start many processes of other clients.
