@@ -7,10 +7,10 @@ it("each test file belongs to exactly one tier", () => {
   assert.sameMembers(tiers.flatMap((tier) => Object.values(filesOf(tier)).flat()), all)
 })
 
-it("the two test commands have chunks, conformance and transactions on a real broker", () => {
+it("the two test commands have chunks and conformance on a real broker", () => {
   assert.includeMembers(
     [...filesOf("quick").broker, ...filesOf("slow").broker],
-    ["interop/chunks", "conformance/basics", "conformance/pulsar", "Transaction/transactions"]
+    ["interop/chunks", "conformance/basics", "conformance/pulsar"]
       .map((name) => `test/${name}.broker.test.ts`)
   )
 })

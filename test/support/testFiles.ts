@@ -52,7 +52,8 @@ export const costly = [
   "test/conformance/unreadable.broker.test.ts",
   // It waits for a minute.
   "test/large/pauses.broker.test.ts",
-  // It takes two minutes, and the gate has its cases on TestBroker.
+  // Each takes two minutes, and the gate has its cases on TestBroker.
+  "test/Transaction/transactions.broker.test.ts",
   "test/conformance/continuity.broker.test.ts",
   // It takes as long, on a broker of its own.
   "test/scalable/pulsar.broker.test.ts",
@@ -86,6 +87,7 @@ export const costly = [
   "test/install/",
   "test/large/compressed.broker.test.ts",
   "test/large/memory.broker.test.ts",
+  "test/large/overlap.broker.test.ts",
   "test/scalable/TestBroker.test.ts",
   // It builds the site, and searches it in a browser.
   "test/site/browser.test.ts"
