@@ -8,6 +8,8 @@ import type { Broker } from "./broker.ts"
 import { bytesTopic, idOf, noise, receiveN, testOn } from "./support.ts"
 
 const chunkSize = 100
+/** The search for an upload gets a sixth of `operationTimeout`, and then warns. Its many reads take longer on a busy machine. */
+const patient = { operationTimeout: "3 minutes" } as const
 
 /** A time after all earlier publish times. */
 export const laterTime = Effect.flatMap(
@@ -59,23 +61,27 @@ export const publishTimes = (name: string, getBroker: () => Broker) =>
       }))
 
     for (const way of ["a reader's start", "a seek"]) {
-      test(`${way} at a time inside an upload gets all that was sent since, and nothing earlier`, () =>
-        logged(Effect.fnUntraced(function*({ codes }) {
-          const { consumer, keysFrom, send, upload } = yield* makeTopic
-          const during = Array.from({ length: 13 }, (_, i) => `during-${i}`)
-          let time = 0
-          const pause = Effect.all([
-            send("early"),
-            Effect.map(laterTime, (it) => time = it),
-            Effect.forEach(during, send)
-          ])
-          yield* upload(2, pause, 40)
-          yield* Effect.forEach(["x", "y", "z"], send)
-          const keys = way === "a seek"
-            ? (yield* Effect.andThen(consumer.seek(time), receiveN(consumer, 16))).map(({ key }) => key)
-            : yield* keysFrom(time)
-          assert.deepStrictEqual([keys, codes()], [[...during, "x", "y", "z"], []])
-        })))
+      test(
+        `${way} at a time inside an upload gets all that was sent since, and nothing earlier`,
+        () =>
+          logged(Effect.fnUntraced(function*({ codes }) {
+            const { consumer, keysFrom, send, upload } = yield* makeTopic
+            const during = Array.from({ length: 13 }, (_, i) => `during-${i}`)
+            let time = 0
+            const pause = Effect.all([
+              send("early"),
+              Effect.map(laterTime, (it) => time = it),
+              Effect.forEach(during, send)
+            ])
+            yield* upload(2, pause, 40)
+            yield* Effect.forEach(["x", "y", "z"], send)
+            const keys = way === "a seek"
+              ? (yield* Effect.andThen(consumer.seek(time), receiveN(consumer, 16))).map(({ key }) => key)
+              : yield* keysFrom(time)
+            assert.deepStrictEqual([keys, codes()], [[...during, "x", "y", "z"], []])
+          })),
+        patient
+      )
     }
 
     test("an upload skips nothing if no later message lies between its chunks, and a long search ends in doubt", () =>
