@@ -67,8 +67,9 @@ export const cutTransactions = (name: string, getBroker: () => Broker) =>
         const line = yield* pipeline({ type })
         yield* Effect.forEach(["0", "1", "2"], (value) => line.source.send(value, { key: "k" }))
         let count = 0
-        void wire.hold("ACK_RESPONSE")
-        wire.onEach("ACK", (forward, cut) => ++count === 2 ? setTimeout(cut, 100) : count !== 3 && forward())
+        // Of the three commands, only the first arrives, and its answer is lost.
+        wire.onEach("ACK", (forward) => ![2, 3].includes(++count) && forward())
+        wire.cutAt("ACK_RESPONSE")
         const move = (messages: ReadonlyArray<{ readonly value: string }>) => line.producer.sendAll(valuesOf(messages))
         yield* Effect.forkScoped(line.consumer.runTransactions(move, { maxMessages: 3, maxWait: "1 second" }))
         yield* expect(broker, line)
