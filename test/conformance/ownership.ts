@@ -93,7 +93,7 @@ export const ownership = (name: string, getBroker: () => Broker) =>
     test("a partitioned topic that is deleted ends its producers, consumers and readers", (broker) =>
       Effect.forEach(numbers(3), () => Effect.scoped(deleteInUse(broker))))
 
-    // A session checks its partition and then opens it, in two requests. A deletion between them leaves that partition
+    // A session checks its topic and then opens its partition. A deletion that ends between the two leaves that partition
     // behind (docs/broker-issues.md). With this backoff, the sessions reconnect after the deletion.
     test(
       "a reconnect after the deletion of a partitioned topic creates no partition, so it can be made again",
