@@ -7,7 +7,7 @@ import { Effect, Exit, Fiber, Scope } from "effect"
 import { Codec, Consumer, type Message, MessageId, Producer, Topic } from "../../src/index.ts"
 import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, bytesTopic, needs, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
+import { acksStored, allAcked, bytesTopic, needs, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => String(i))
 const values = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map((message) => message.value)
@@ -287,7 +287,8 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", ackReceipt: true })
         const producer = yield* Producer.make({ topic, batching: false })
         yield* producer.sendAll(numbers(200))
-        const messages = yield* receiveN(consumer, 200)
+        const [first, ...messages] = yield* receiveN(consumer, 200)
+        yield* Effect.andThen(consumer.ack(first), acksStored(broker, topic.name))
         const unloading = yield* Effect.forkScoped(Effect.promise(() => broker.unload(topic.name)))
         yield* Effect.forEach(messages, (message) => Effect.delay(consumer.ack(message), Math.random() * 1000), {
           concurrency: "unbounded",
