@@ -21,6 +21,8 @@ export interface Broker extends SchemaAdmin {
   /** Whether the subscription has written its first acknowledgements. They wait for a new ledger, and an unload meanwhile forgets them. */
   readonly hasStoredAcks: (topic: string, subscription: string) => Promise<boolean>
   readonly clients: (topic: string) => Promise<{ readonly producers: number; readonly consumers: number }>
+  /** The number of a subscription's consumers. `clients` also counts those of temporary subscriptions. */
+  readonly consumers: (topic: string, subscription: string) => Promise<number>
   readonly subscriptions: (topic: string) => Promise<ReadonlyArray<string>>
   /** The permits that a subscription's consumer has at the broker. */
   readonly permits: (topic: string, subscription: string) => Promise<number>
@@ -60,6 +62,7 @@ export const ofTestBroker = (broker: TestBroker.TestBroker): Broker => ({
       consumers: Object.values(stats.subscriptions).reduce((sum, { consumers }) => sum + consumers.length, 0)
     }
   },
+  consumers: async (topic, subscription) => broker.stats(topic).subscriptions[subscription].consumers.length,
   subscriptions: async (topic) => Object.keys(broker.stats(topic).subscriptions),
   permits: async (topic, subscription) => broker.stats(topic).subscriptions[subscription].consumers[0].availablePermits,
   unload: async (topic) => broker.unload(topic),
@@ -96,6 +99,7 @@ export const ofPulsar = (serviceUrl: string, adminUrl: string): Broker => {
         consumers: Object.values(stats.subscriptions).reduce((sum, { consumers }) => sum + consumers.length, 0)
       }
     },
+    consumers: async (topic, subscription) => (await api.stats(topic)).subscriptions[subscription].consumers.length,
     subscriptions: async (topic) => Object.keys((await api.stats(topic)).subscriptions),
     permits: async (topic, subscription) =>
       (await api.stats(topic)).subscriptions[subscription].consumers[0].availablePermits,

@@ -23,7 +23,7 @@ import type { Happening, Record } from "./record.ts"
 import { startWorker, subscriptionOf, type Worker } from "./workers.ts"
 
 export interface Stage
-  extends Pick<Broker, "serviceUrl" | "createPartitionedTopic" | "backlog" | "clients" | "unload">
+  extends Pick<Broker, "serviceUrl" | "createPartitionedTopic" | "backlog" | "consumers" | "unload">
 {
   /** The full name of a topic that no other history uses. */
   readonly topic: string
@@ -105,8 +105,9 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
   /** An unload or a crash during a send would store the message twice. */
   const exclusively = Semaphore.withPermit(yield* Semaphore.make(1))
 
+  const subscription = subscriptionOf(history)
   const allAreBack = until(
-    () => Promise.all(parts.map((part) => stage.clients(part).then(({ consumers }) => consumers, () => 0))),
+    () => Promise.all(parts.map((part) => stage.consumers(part, subscription).catch(() => 0))),
     (counts) => counts.every((count) => count >= members.length),
     250
   )
@@ -171,7 +172,7 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
       case "crash":
         yield* exclusively(stage.crash(pick))
         // A Failover consumer that returns after its backoff can take over.
-        yield* Effect.forkScoped(Effect.andThen(allAreBack, noteEnd))
+        yield* Effect.forkScoped(Effect.ensuring(allAreBack, noteEnd))
         break
       case "seek": {
         const isAlone = history.workers === 1 && !history.troubles.some((it) => it.kind === "join")
@@ -183,7 +184,7 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
         yield* Effect.retry(seek, { schedule: Schedule.spaced(200), times: 20 })
         // A seek closes the peers too. One that has just returned from a crash still has its long backoff, and can take over after it.
         if (record.happenings.some((it) => it.kind === "crash")) {
-          yield* Effect.forkScoped(Effect.andThen(allAreBack, noteEnd))
+          yield* Effect.forkScoped(Effect.ensuring(allAreBack, noteEnd))
         }
         break
       }
@@ -227,7 +228,6 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
   yield* Effect.all([sending, troubles], { concurrency: 2 })
 
   const calmAt = now()
-  const subscription = subscriptionOf(history)
   // A non-durable subscription is missing while its consumers reconnect.
   const backlogOf = (part: string) =>
     history.durable ? stage.backlog(part, subscription) : stage.backlog(part, subscription).catch(() => Infinity)
