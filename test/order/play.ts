@@ -110,7 +110,11 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
     () => Promise.all(parts.map((part) => stage.consumers(part, subscription).catch(() => 0))),
     (counts) => counts.every((count) => count >= members.length),
     250
-  )
+  ).pipe(Effect.timeoutOrElse({
+    duration: patienceMillis,
+    orElse: () => Effect.sync(() => void record.faults.push("absence: a worker has not come back after a crash"))
+  }))
+  const returns: Array<Fiber.Fiber<unknown>> = []
 
   const awaitLetter = (name: string) =>
     Effect.scoped(Effect.flatMap(
@@ -141,6 +145,7 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
     const noteEnd = Effect.sync(() => happening.to = now())
     const meanwhile = (millis: number, undo: Effect.Effect<void>) =>
       Effect.forkScoped(Effect.andThen(Effect.delay(undo, millis), noteEnd))
+    const endOnReturn = Effect.map(Effect.forkScoped(Effect.andThen(allAreBack, noteEnd)), (it) => returns.push(it))
     if (kind === "leave" || kind === "kill") members.splice(members.indexOf(member), 1)
     switch (kind) {
       case "stop":
@@ -172,7 +177,7 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
       case "crash":
         yield* exclusively(stage.crash(pick))
         // A Failover consumer that returns after its backoff can take over.
-        yield* Effect.forkScoped(Effect.ensuring(allAreBack, noteEnd))
+        yield* endOnReturn
         break
       case "seek": {
         const isAlone = history.workers === 1 && !history.troubles.some((it) => it.kind === "join")
@@ -183,9 +188,7 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
         // The manual's advice for a seek that has failed is to seek again.
         yield* Effect.retry(seek, { schedule: Schedule.spaced(200), times: 20 })
         // A seek closes the peers too. One that has just returned from a crash still has its long backoff, and can take over after it.
-        if (record.happenings.some((it) => it.kind === "crash")) {
-          yield* Effect.forkScoped(Effect.ensuring(allAreBack, noteEnd))
-        }
+        if (record.happenings.some((it) => it.kind === "crash")) yield* endOnReturn
         break
       }
       case "storeDown":
@@ -246,6 +249,7 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
   }
   // Without acknowledgements, nothing shows that no repeat is on its way.
   if (history.loop === "receive") yield* Effect.sleep(5000)
+  yield* Fiber.joinAll(returns)
   members.length = 0
   yield* Scope.close(everyone, Exit.void)
 
