@@ -17,7 +17,8 @@ export const releases = [
   "fa492579",
   "fb49be1b",
   "ba994cd8",
-  "aa04f8c2"
+  "aa04f8c2",
+  "6ca7d724"
 ] as const
 
 export type Release = typeof releases[number]

@@ -4,6 +4,9 @@
 import { Effect } from "effect"
 import { SqlClient } from "effect/sql"
 import assert from "node:assert/strict"
+import { hash, randomUUID } from "node:crypto"
+import * as Content from "../../../src/ClaimCheck/content.ts"
+import * as Framing from "../../../src/ClaimCheck/framing.ts"
 import { Consumer } from "../../../src/index.ts"
 import * as SqlInbox from "../../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../../src/SqlOutbox.ts"
@@ -37,41 +40,99 @@ const handle = Effect.fnUntraced(function*({ make }: typeof SqlInbox, name: stri
   return fresh
 })
 
+const dump = Effect.fnUntraced(function*(table: string, create: string) {
+  const sql = yield* SqlClient.SqlClient
+  const [[rows]] = yield* sql`SELECT json_agg(it)::text FROM ${sql(table)} AS it`.values
+  return { table, create, rows: String(rows) }
+})
+
+const restore = Effect.fnUntraced(function*({ create, rows, table }: Effect.Success<ReturnType<typeof dump>>) {
+  const sql = yield* SqlClient.SqlClient
+  yield* sql.unsafe(create)
+  yield* sql`INSERT INTO ${sql(table)} OVERRIDING SYSTEM VALUE
+    SELECT * FROM json_populate_recordset(NULL::${sql(table)}, ${rows}::text::json)`
+})
+
+const skip = () => isMissing(postgresProgram, noPostgres)
+
+const outboxAndInbox = format({
+  since: "ae51ba5",
+  skip,
+  write: (build) =>
+    inDatabase(Effect.gen(function*() {
+      const outbox = yield* build.load<typeof SqlOutbox>("SqlOutbox")
+      const inbox = yield* build.load<typeof SqlInbox>("SqlInbox")
+      const ids = yield* sendSamples(yield* outbox.make({ topic: sampleTopic(name, build) }))
+      yield* handle(inbox, inboxName, handledIds)
+      const dumps = [dump("pulsar_outbox", outbox.createTableSql()), dump("pulsar_inbox", inbox.createTableSql())]
+      return { ids, dumps: yield* Effect.all(dumps) }
+    })),
+  open: ({ dumps, ids }) =>
+    inDatabase(Effect.gen(function*() {
+      const sql = yield* SqlClient.SqlClient
+      yield* Effect.forEach(dumps, restore)
+      const topic = sampleTopic(name)
+      const consumer = yield* Consumer.make({ topic, subscription: "s" })
+      yield* Effect.forkScoped((yield* SqlOutbox.make({ topic })).relay())
+      yield* receiveSamples(consumer, ids)
+      // The upgrade step for a padded name.
+      const [from, to] = [paddedName, inboxName].map((it) => JSON.stringify(it).slice(1, -1))
+      yield* sql`UPDATE pulsar_inbox SET name = ${to} WHERE name = ${from}`
+      assert.deepEqual(yield* handle(SqlInbox, inboxName, [...handledIds, "new"]), ["new"])
+    })).pipe(Effect.provide(TestBroker.layer()))
+})
+
+const [payments, refunds] = [`${name}-payments`, `${name}-refunds`]
+/** The object is always the same, and the key is unique. */
+const newClaim = () => Framing.claim(Content.keyOf({ length: 5, sha256: hash("sha256", "large") }, randomUUID()))
+
+const sent = (id: string, topic: string, payload: string | Uint8Array, properties?: object): any => ({
+  topic,
+  payload: Buffer.from(payload),
+  properties: { OUTBOX_ID: id, ...properties }
+})
+
+/** Gives the labels of the messages that the inbox doesn't skip. */
+const newAmong = Effect.fnUntraced(function*({ make }: typeof SqlInbox, messages: Readonly<Record<string, any>>) {
+  const inbox = yield* make({ name: "n", keep: Infinity })
+  const fresh: Array<string> = []
+  for (const [label, message] of Object.entries(messages)) {
+    yield* inbox.once(() => Effect.sync(() => fresh.push(label)))(message)
+  }
+  return fresh
+})
+
+/** Each message of the check depends on one row: that of a topic, that of a payload, or the one that announces both. */
+const topicsAndPayloads = format({
+  since: "6ca7d724",
+  skip,
+  write: (build) =>
+    inDatabase(Effect.gen(function*() {
+      const inbox = yield* build.load<typeof SqlInbox>("SqlInbox")
+      const messages = {
+        order: sent(handledIds[1], `${name}-partition-0`, "order"),
+        payment: sent(handledIds[1], payments, "payment"),
+        claim: sent(handledIds[2], name, newClaim())
+      }
+      assert.deepEqual(yield* newAmong(inbox, messages), Object.keys(messages))
+      return yield* dump("pulsar_inbox", inbox.createTableSql())
+    })),
+  open: (table) =>
+    inDatabase(Effect.gen(function*() {
+      yield* restore(table)
+      const fresh = yield* newAmong(SqlInbox, {
+        "from another partition": sent(handledIds[1], `${name}-partition-1`, "changed"),
+        "from the second topic": sent(handledIds[1], payments, "changed"),
+        "from the retry topic": sent(handledIds[1], `${name}-s-RETRY`, "changed", { REAL_TOPIC: name }),
+        "with a known payload": sent(handledIds[1], refunds, "payment"),
+        "with another key of a known object": sent(handledIds[2], refunds, newClaim()),
+        "with a new topic and a new payload": sent(handledIds[1], refunds, "refund")
+      })
+      assert.deepEqual(fresh, ["with a new topic and a new payload"])
+    }))
+})
+
 export const tables = {
-  "an outbox and an inbox": format({
-    since: "ae51ba5",
-    skip: () => isMissing(postgresProgram, noPostgres),
-    write: (build) =>
-      inDatabase(Effect.gen(function*() {
-        const sql = yield* SqlClient.SqlClient
-        const outbox = yield* build.load<typeof SqlOutbox>("SqlOutbox")
-        const inbox = yield* build.load<typeof SqlInbox>("SqlInbox")
-        const ids = yield* sendSamples(yield* outbox.make({ topic: sampleTopic(name, build) }))
-        yield* handle(inbox, inboxName, handledIds)
-        const dump = (table: string, create: string) =>
-          Effect.map(
-            sql`SELECT json_agg(it)::text FROM ${sql(table)} AS it`.values,
-            ([[rows]]) => ({ table, create, rows: String(rows) })
-          )
-        const dumps = [dump("pulsar_outbox", outbox.createTableSql()), dump("pulsar_inbox", inbox.createTableSql())]
-        return { ids, dumps: yield* Effect.all(dumps) }
-      })),
-    open: ({ dumps, ids }) =>
-      inDatabase(Effect.gen(function*() {
-        const sql = yield* SqlClient.SqlClient
-        for (const { create, rows, table } of dumps) {
-          yield* sql.unsafe(create)
-          yield* sql`INSERT INTO ${sql(table)} OVERRIDING SYSTEM VALUE
-            SELECT * FROM json_populate_recordset(NULL::${sql(table)}, ${rows}::text::json)`
-        }
-        const topic = sampleTopic(name)
-        const consumer = yield* Consumer.make({ topic, subscription: "s" })
-        yield* Effect.forkScoped((yield* SqlOutbox.make({ topic })).relay())
-        yield* receiveSamples(consumer, ids)
-        // The upgrade step for a padded name.
-        const [from, to] = [paddedName, inboxName].map((it) => JSON.stringify(it).slice(1, -1))
-        yield* sql`UPDATE pulsar_inbox SET name = ${to} WHERE name = ${from}`
-        assert.deepEqual(yield* handle(SqlInbox, inboxName, [...handledIds, "new"]), ["new"])
-      })).pipe(Effect.provide(TestBroker.layer()))
-  })
+  "an outbox and an inbox": outboxAndInbox,
+  "an inbox's rows for topics and payloads": topicsAndPayloads
 }

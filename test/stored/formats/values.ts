@@ -5,7 +5,7 @@ import { Effect, Schema } from "effect"
 import assert from "node:assert/strict"
 import { z } from "zod"
 import { Codec } from "../../../src/index.ts"
-import { type Program, programs, refused } from "../../Codec/released.ts"
+import { type Program, programs, refused, upgraded } from "../../Codec/released.ts"
 import type { Release } from "../../released/history.ts"
 import { format } from "../sample.ts"
 import { entriesOf, name, reading, register, subscribeTo, writing } from "../topics.ts"
@@ -66,14 +66,22 @@ const Times = Schema.Struct({ at: Schema.Date, count: Schema.DateFromMillis })
 const times = [{ at, count: at }, { at: new Date(-1), count: new Date(-1) }]
 const Standard = z.object({ id: z.string(), currency: z.string().default("EUR"), at: z.coerce.date() })
 
+const lastWriterOf = (title: string): Release | undefined =>
+  title in refused ? "ba994cd8" : title in upgraded ? "aa04f8c2" : undefined
+
 export const values = {
   ...Object.fromEntries(
     Object.entries(programs).map((
       [title, it]
     ) => [title, {
       ...messagesOf(title.startsWith("JSON") ? "5104725" : "0fbd6d1", it),
-      until: title in refused ? "ba994cd8" as const : undefined
+      until: lastWriterOf(title)
     }])
+  ),
+  ...Object.fromEntries(
+    Object.entries(upgraded).map((
+      [title, it]
+    ) => [`${title}, without undefined in its list`, messagesOf("6ca7d724", it)])
   ),
   ...Object.fromEntries(
     Object.entries(primitives).map(([codec, values]) => [
