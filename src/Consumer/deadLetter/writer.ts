@@ -38,6 +38,7 @@ import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { logError } from "../../Warnings/log.ts"
 import { delayMillisOf, wholeMillis } from "../delays.ts"
 import { isWithdrawn } from "../errors.ts"
+import { noteError, notesOf } from "../messages/attemptNotes.ts"
 import { raise, type Receipt, stateOf } from "../messages/deliveredEntry.ts"
 import { copiesKeyOf } from "../messages/messageKeys.ts"
 import { Event, State, step } from "../messages/messageState.ts"
@@ -119,8 +120,6 @@ export class LetterWriter {
   private readonly writing = new Set<Fiber.Fiber<void>>()
   /** The fibers for which nobody waits: they await a stream's last chunk, or the target topic's backoff after a failed write. */
   private readonly pausing = new Set<Fiber.Fiber<void>>()
-  /** The last error of each message whose handler has failed. */
-  private readonly errors = new WeakMap<Envelope, unknown>()
   private isClosed = false
   /** Whether the write of any dead letter or retry message has begun. Its original is acknowledged only later. */
   hasBegun = false
@@ -161,11 +160,6 @@ export class LetterWriter {
     return { ...policy, maxRedeliverCount: policy.maxRedeliverCount + this.pauses.extraAttemptsOf(message) }
   }
 
-  /** Remembers a handler's error, to store it in the properties if the message becomes a dead letter. */
-  noteError(message: Envelope, error: unknown): void {
-    this.errors.set(message, error)
-  }
-
   onDelivered(message: Envelope): void {
     if (this.isLast(message)) message.received.session.outstanding.onLastDelivery(message)
     this.onAttempt(message)
@@ -188,7 +182,7 @@ export class LetterWriter {
   deadLetterDelivered(listed: ReadonlyArray<OutstandingMessage<Envelope>>, error?: unknown): void {
     for (const { isLast, message } of listed) {
       if (!isLast || stateOf(message) !== State.delivered || !this.isExhausted(message)) continue
-      if (error !== undefined) this.noteError(message, error)
+      if (error !== undefined) noteError([message], error)
       this.write(message, "redelivered")
     }
   }
@@ -345,7 +339,7 @@ export class LetterWriter {
 
   /** The properties with a dead letter's reason and error. It needs the delivered message, because a compacted copy lacks both. */
   private whyOf(message: Envelope, { kind }: AddressedLetter): Record<string, string> | undefined {
-    const error = message._tag === "Undecodable" ? (message as UndecodableMessage).error : this.errors.get(message)
+    const error = message._tag === "Undecodable" ? (message as UndecodableMessage).error : notesOf(message)?.error
     return kind === "later" ? undefined : DeadLetter.failureProperties(this.deps.policy, message, kind, error)
   }
 

@@ -14,6 +14,7 @@ import { notAllowed, type PulsarError } from "../../../PulsarError.ts"
 import type { Outcome } from "../../../Transaction/commands.ts"
 import type { AckParticipant, OpenTransaction } from "../../../Transaction/openTransaction.ts"
 import { isWithdrawn, ofAnotherCluster } from "../../errors.ts"
+import { noteRefusal } from "../../messages/attemptNotes.ts"
 import {
   ackSetOf,
   allOf,
@@ -23,7 +24,6 @@ import {
   raise,
   stateOf
 } from "../../messages/deliveredEntry.ts"
-import { noteRefusal } from "../../messages/loopRefusals.ts"
 import { Event, State } from "../../messages/messageState.ts"
 import { handsOverInOrder } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
