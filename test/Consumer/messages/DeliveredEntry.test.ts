@@ -137,7 +137,7 @@ describe("DeliveredEntry", () => {
       one.reuseBuffer = () => void (isFreed = true)
       if (event === Event.putBack) one.putBack(-1)
       else one.raise(-1, event)
-      one.ack(-1)
+      one.ack(-1, Event.ack, true)
       return isFreed
     }
     assert.isTrue(isFreedAfter(Event.deliver))

@@ -1,6 +1,6 @@
 /** The option `poolMessages`: a buffer is reused only when its message can no longer be read. */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Schema, Stream } from "effect"
+import { Effect, Latch, Schema, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../../src/index.ts"
 import type { Message } from "../../../src/Message.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
@@ -112,6 +112,69 @@ describe("poolMessages", () => {
           yield* settle
         }
         assert.deepStrictEqual(failed.map(isIntact), [true, true])
+      }))
+
+    const otherAcks: Record<
+      string,
+      (consumer: Consumer.Consumer<string>, message: Message<string>) => Effect.Effect<void, unknown>
+    > = {
+      "ack with its id": (consumer, { messageId }) => consumer.ack(messageId),
+      "ack with its topic and id": (consumer, { messageId, topic }) => consumer.ack({ messageId, topic }),
+      "ackAll with its id": (consumer, { messageId }) => consumer.ackAll([messageId]),
+      "ackCumulative": (consumer, message) => consumer.ackCumulative(message),
+      "ackCumulative with its id": (consumer, { messageId }) => consumer.ackCumulative(messageId)
+    }
+    for (const [call, ack] of Object.entries(otherAcks)) {
+      it.effect(`a large ${kind} message keeps its bytes after ${call}, in a handler and in a Stream`, () =>
+        Effect.gen(function*() {
+          const { consumer, plain, publish } = yield* start({ type: "exclusive" })
+          const seen: Array<Message<string>> = []
+          const ackAndGoOn = (message: Message<string>) =>
+            Effect.andThen(ack(consumer, message), Effect.sync(() => seen.push(message)))
+          const publishTwo = Effect.forEach(
+            ["a", "b"],
+            (letter) => Effect.andThen(Effect.sync(() => isChunked ? publish(70_000) : plain(large(letter))), settle)
+          )
+          yield* Effect.race(Stream.runForEach(consumer.messages, ackAndGoOn), publishTwo)
+          const mayEnd = Latch.makeUnsafe()
+          yield* Effect.forkScoped(
+            consumer.run((message) => Effect.andThen(ackAndGoOn(message), mayEnd.await), { concurrency: 2 })
+          )
+          yield* publishTwo
+          const intact = seen.map(isIntact)
+          yield* mayEnd.open
+          assert.deepStrictEqual(intact, [true, true, true, true])
+        }))
+    }
+
+    it.effect(`a large ${kind} message keeps its bytes if onUndecodable acknowledges it`, () =>
+      Effect.gen(function*() {
+        const { chunk, consumeAs, plain } = yield* stage()
+        const payloads: Array<Uint8Array> = []
+        const consumer = yield* consumeAs(Codec.json(Schema.Number), {
+          poolMessages: true,
+          onUndecodable: ({ payload }) => (payloads.push(payload!), "ack")
+        })
+        yield* Effect.forkScoped(consumer.receive)
+        for (const letter of "ab") {
+          if (isChunked) { for (const id of [0, 1]) chunk(letter, id, [large(letter), large(letter)]) }
+          else plain(large(letter))
+          yield* settle
+        }
+        assert.deepStrictEqual(payloads.map((payload) => String.fromCharCode(payload[0])), ["a", "b"])
+      }))
+
+    it.effect(`the buffer of a large ${kind} message is reused after its handler's success`, () =>
+      Effect.gen(function*() {
+        const { consumer, plain, publish } = yield* start()
+        const buffers = new Set<ArrayBufferLike>()
+        yield* Effect.forkScoped(consumer.run(({ payload }) => Effect.sync(() => buffers.add(payload!.buffer))))
+        for (const letter of "abc") {
+          if (isChunked) publish(70_000)
+          else plain(large(letter))
+          yield* settle
+        }
+        assert.strictEqual(buffers.size, 1)
       }))
   }
 
