@@ -41,8 +41,8 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
       isCoveredCumulatively: isCovered,
       mayRepeat: () => session.epoch > 0
     },
+    records: { find: () => undefined, countAttempt: () => {}, endPauses: () => {} } as never,
     redelivery: {
-      counts: { count: () => {}, find: () => undefined },
       nack: record("nack"),
       startAckTimeout: record("timer"),
       timeOut: () => {},

@@ -62,10 +62,7 @@ export class Returns implements Returning {
   }
 
   /** An ordered loop then tries the message again from memory. Any other is requested from the broker after the nack delay. */
-  private readonly nack = (message: Envelope): void => {
-    this.deps.holds.records.forget(message)
-    message.received.nack(message.batchIndex)
-  }
+  private readonly nack = (message: Envelope): void => message.received.nack(message.batchIndex)
 
   /** Leaves out the objects of past attempts, whose nack would hit the next attempt. */
   private current(messages: ReadonlyArray<Envelope>): ReadonlyArray<Envelope> {

@@ -5,7 +5,7 @@ import { hasPartitionKey } from "../../Protocol/presence.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 
 /** Identifies an entry, over all its deliveries. */
-export const entryKeyOf = (topic: string, entry: EntryId): string => `${topic} ${keyOf(entry)}`
+const entryKeyOf = (topic: string, entry: EntryId): string => `${topic} ${keyOf(entry)}`
 
 /**
  * Identifies a message that is written to another topic, over all its deliveries from one cluster. On a non-persistent topic

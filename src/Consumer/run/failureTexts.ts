@@ -2,7 +2,7 @@
 import type { Envelope } from "../../Message.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import { fateOn } from "../errors.ts"
-import { stateOf } from "../messages/deliveredEntry.ts"
+import { pausesOf, stateOf } from "../messages/deliveredEntry.ts"
 import { State } from "../messages/messageState.ts"
 import type { Holds } from "../order/holds.ts"
 import type { Choice, Wait } from "./failureChoice.ts"
@@ -32,7 +32,7 @@ export const describeOutcome = (
   const others = holds.holdsUp(message) ? ", and later messages wait for it" : ""
   if (choice._tag === "Wait" && pauseMillis !== undefined) {
     return choice.isRetry === true
-      ? `retry ${holds.retriesOf(message)} follows in ${pauseMillis} ms`
+      ? `retry ${pausesOf(message)?.retries} follows in ${pauseMillis} ms`
       : `it will be tried again ${describeWait(choice, pauseMillis)}${others}`
   }
   switch (stateOf(message)) {

@@ -16,7 +16,7 @@ import { logError, logLazily, logWarning } from "../../Warnings/log.ts"
 import { isSpent } from "../delivery/delivery.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { refusalAmong } from "../messages/attemptNotes.ts"
-import { type DeliveredEntry, giveBack, stateOf } from "../messages/deliveredEntry.ts"
+import { type DeliveredEntry, giveBack, openRecordOf, recordOf, stateOf } from "../messages/deliveredEntry.ts"
 import { State } from "../messages/messageState.ts"
 import { payloadsOf } from "../messages/payloadHead.ts"
 import type { Settlement } from "../settlement.ts"
@@ -31,13 +31,15 @@ import {
   halve,
   hasFailedOften,
   inTurn,
+  isSuspect,
+  suspect,
+  suspectSpent,
   takeBack,
   takeBackAfterFailure
 } from "./groupLoop.ts"
 import { type FailedCall, HandlerCalls, loggable, reportError } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
 import { pauseAll } from "./pausing.ts"
-import { Suspects } from "./suspects.ts"
 import type { Jobs, Work } from "./workerPool.ts"
 
 export interface Deps<A> extends GroupDeps<A>, Settings {
@@ -96,9 +98,6 @@ class TransactionLoop<A, R> {
   private readonly calls: HandlerCalls<A, unknown>
   private readonly hasOnFailure: boolean
   private readonly order: InputOrder | undefined
-  private readonly suspects = new Suspects()
-  /** The batches whose last attempt has failed and spent their payloads, so that the search for bad messages needs the next delivery. */
-  private readonly unsearched = new Suspects()
 
   constructor(
     deps: Deps<A>,
@@ -117,7 +116,7 @@ class TransactionLoop<A, R> {
    * so that another failure doesn't affect other entries.
    */
   hasFailedBefore(message: Envelope): boolean {
-    return message.redeliveryCount > 0 || this.suspects.has(message)
+    return message.redeliveryCount > 0 || isSuspect(message)
   }
 
   readonly handle = (group: Group<A>): Work<R> =>
@@ -130,7 +129,7 @@ class TransactionLoop<A, R> {
     const { cause, wait } = pausing
     const messages = takeBack(this.deps, group)
     // One entry that always waits must not hold up the others for ever.
-    if (hasFailedOften(this.deps, messages)) this.suspects.add(messages)
+    if (hasFailedOften(messages)) suspect(messages)
     const [millis] = pauseAll(this.deps, [[messages, wait]], pausing)
     const fate = millis === undefined
       ? "they will be redelivered"
@@ -149,7 +148,11 @@ class TransactionLoop<A, R> {
     if (this.order !== undefined) yield* this.order.keep(new Set(group.map(({ received }) => received.session)))
     // The search for the bad messages belongs to this attempt, although it may run in a pause that the failure began.
     for (const message of group) letters?.onAttempt(message)
-    if (group.length > 0 && this.unsearched.delete(group[0])) return yield* this.tryEach(group)
+    const record = group.length > 0 ? recordOf(group[0]) : undefined
+    if (record?.isUnsearched === true) {
+      record.isUnsearched = false
+      return yield* this.tryEach(group)
+    }
     const cause = yield* this.commit(group, [])
     if (cause === undefined) return
     const messages = takeBack(this.deps, group)
@@ -240,7 +243,6 @@ class TransactionLoop<A, R> {
         })
       )
       if (setback === undefined) {
-        for (const message of tried) this.deps.messageDelivery.holds.records.forget(message)
         if (tried.length > bad.length) this.calls.onSuccess(mark)
         return undefined
       }
@@ -350,12 +352,12 @@ class TransactionLoop<A, R> {
   }
 
   private onHandlersFault(messages: Group<A>): void {
-    this.suspects.addSpent(messages)
+    suspectSpent(messages)
     // A payload that can't be read again is not held for another transaction, so its dead letter is written outside one.
     if (messages.length === 1 && isSpent(messages[0])) giveBack(messages, "failed")
     const isOneBatch = messages.length > 1 && messages.every(({ received }) => received === messages[0].received)
     if (isOneBatch && messages.some((it) => this.deps.letters?.isExhausted(it)) && messages.some(isSpent)) {
-      this.unsearched.add(messages)
+      openRecordOf(messages[0]).isUnsearched = true
     }
   }
 
@@ -391,7 +393,7 @@ class TransactionLoop<A, R> {
 
   /** Nacks messages whose handler has failed, and never dead-letters them. */
   private redeliver(messages: Group<A>, cause: Cause.Cause<unknown>): Effect.Effect<void> {
-    this.suspects.add(messages)
+    suspect(messages)
     giveBack(messages, "blameless")
     const { batchSize } = messages[0].received
     const isBatchTooSlow = kindOf(Cause.squash(cause)) === "timeout" && batchSize > 1 && !this.deps.batchIndexAck

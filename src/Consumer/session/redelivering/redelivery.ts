@@ -14,7 +14,7 @@ import {
   type Redelivering
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
-import { RedeliveryCounts } from "../../messages/redeliveryCounts.ts"
+import { EntryRecords } from "../../messages/entryRecords.ts"
 import { isSuperseded } from "../../messages/standing.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -38,12 +38,11 @@ interface Deps {
 }
 
 export class Redelivery extends SessionComponent<Deps> implements Redelivering {
-  readonly counts = new RedeliveryCounts({
+  readonly records = new EntryRecords({
     isCountedByBroker: !this.settings.singleActive,
     isPersistent: this.settings.isPersistent,
     deliversSealed: this.settings.decryption?.onFailure !== "fail",
-    standingOf: (epoch) => this.deps.position.standingOf(epoch),
-    mayRepeat: (entry) => this.deps.ackSender.duplicates.mayRepeat(entry),
+    position: this.deps.position,
     onCounted: (count) => this.deps.consumer.traps.onRedelivered(this.settings.topic, count)
   })
   private readonly nacks = new NackedEntries(this.settings.nackDelayOf)
@@ -96,12 +95,12 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   declineId(id: MessageId): void {
     this.declined.add(id)
     this.deps.delivered.onSettledById(id)
-    this.nackId(id, this.counts.countById(id.firstChunk ?? id, id.batchIndex, this.deps.position.epoch))
+    this.nackId(id, this.records.countById(id.firstChunk ?? id, id.batchIndex))
   }
 
   /** Counts an attempt for each message that the application has, before it asks for all of them again. */
   countDelivered(): void {
-    this.deps.delivered.forEach((entry, index) => this.counts.countById(entry, index, this.deps.position.epoch))
+    this.deps.delivered.forEach((entry, index) => this.records.countById(entry, index))
   }
 
   isDeclined(id: MessageId): boolean {
@@ -249,8 +248,9 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     this.deps.onRequested(messages.flat(), false)
   }
 
-  /** Cancels the pending redelivery and the ack timeout of an acknowledged message. */
+  /** Cancels the pending redelivery and the ack timeout of an acknowledged entry or chunked message, and ends its record. */
   cancel(entries: ReadonlyArray<EntryId>): void {
+    this.records.onAcknowledged(entries[0])
     if (this.hasNacks) this.nacks.remove(lastOf(entries))
     this.stopAckTimeout(entries)
     this.deps.position.cursor.done(entries)
@@ -268,6 +268,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
    */
   forgetEpoch(isAll: boolean): void {
     this.nacks.clear()
+    this.records.onNewEpoch()
     this.areStreamsRunning = undefined
     if (isAll) this.unacked.clear()
   }
