@@ -257,7 +257,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
   const work: Metrics.Work = {
     countHandlers: () => runs.countHandlers(session),
     heldKeys: () => shared.holds.heldKeys(session),
-    countOutageMessages: () => shared.holds.paused.countForOutages(session),
+    countOutageMessages: () => shared.holds.pauses.tickets.countForOutages(session),
     oldestUnsettled: () => {
       const oldest = oldestOf([runs.oldestHandled(session), session.delivered.oldest])
       return oldest === undefined
