@@ -353,7 +353,7 @@ export interface Incomplete<out M> extends Parts<M> {
 export interface Flow<out M> {
   readonly _tag: "Flow"
   /**
-   * The id of the streamed message that this chunk belongs to. It is unique across topics. If the message starts over
+   * The id of the streamed message that this chunk belongs to. It is unique across topics. If the message begins again
    * from its first chunk, it gets a new id.
    */
   readonly flow: number

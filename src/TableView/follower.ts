@@ -130,7 +130,7 @@ export class Follower<A> {
   }))
 
   /**
-   * Reads the whole topic, and then replaces the table's contents in one step. It starts over if the topic is replaced
+   * Reads the whole topic, and then replaces the table's contents in one step. It begins again if the topic is replaced
    * meanwhile, or if the broker trims messages that are still unread.
    */
   readonly load: Effect.Effect<void, PulsarError.PulsarError> = Effect.gen({ self: this }, function*() {
@@ -166,7 +166,7 @@ export class Follower<A> {
       // Read on without compaction: the tombstones of deleted keys may come after the last compacted message.
       yield* this.read(note, true)
       yield* refused.retryAll(set)
-      // Start over on another topic. Do the same if the read position was trimmed while messages were arriving,
+      // Begin again on another topic. Do the same if the read position was trimmed while messages were arriving,
       // because some may have been missed. Without new messages, that trim may be long past and hides nothing.
       if (replacements !== this.signs.replacements || (!wasQuiet && trims !== this.signs.trims)) continue
       this.isCompacted ||= this.stored.some(({ part, trimmedUpTo }) => {

@@ -48,7 +48,7 @@ const outcomeOf = (exit: Exit.Exit<unknown, unknown>): { readonly outcome: strin
     : { outcome: "unknown", reason: "none" }
 }
 
-/** Begins a transaction on the current cluster. Starts over if the client switches clusters meanwhile. */
+/** Begins a transaction on the current cluster. Begins again if the client switches clusters meanwhile. */
 const open = Effect.fnUntraced(function*(
   client: Internals,
   { scalable, timeoutMillis }: Settings,

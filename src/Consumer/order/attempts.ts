@@ -65,7 +65,7 @@ export class Attempts {
   }
 
   /** Called when one attempt has settled the ticket's message, while handlers of others may run. */
-  markNeedless(ticket: Ticket): void {
+  setNeedless(ticket: Ticket): void {
     for (const attempt of [...ticket.lingering, this.attemptOf(ticket.message, ticket)]) attempt.isNeedless = true
   }
 

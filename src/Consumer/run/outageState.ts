@@ -1,7 +1,7 @@
 /**
  * Decides when a loop is in an outage, and when it may start a probe. Mutable, without an Effect runtime, a clock or randomness.
  *
- * A call is known by its *mark*, the value of `mark` when it began. So a slow call from before an outage can't end it.
+ * A call is known by its *round*, the value of `round` when it began. So a slow call from before an outage can't end it.
  */
 
 /** With a single failure as the threshold, an error rate of 5 % would slow the loop down several times. */
@@ -19,19 +19,19 @@ export const messagePauseMillis = (earlier: number): number =>
 
 export class OutageState {
   /** Grows at the start of an outage, and with each probe. */
-  mark = 0
+  round = 0
   /** The start of the present outage. */
   since: number | undefined
   /** The time from which the next probe may start, even if the last one still runs. */
   probeAt = 0
-  private firstMark = 0
+  private firstRound = 0
   private failures = 0
   private pauses = 0
 
   /** Returns true if the call has ended an outage. */
-  onSuccess(mark: number): boolean {
+  onSuccess(round: number): boolean {
     this.failures = 0
-    if (this.since === undefined || mark < this.firstMark) return false
+    if (this.since === undefined || round < this.firstRound) return false
     this.since = undefined
     return true
   }
@@ -42,13 +42,13 @@ export class OutageState {
     this.since = now
     this.pauses = 0
     this.beginPause(now, random)
-    this.firstMark = this.mark
+    this.firstRound = this.round
     return true
   }
 
   /** Called at the start of the outage, and of each probe. */
   beginPause(now: number, random: number): void {
-    this.mark++
+    this.round++
     this.probeAt = now +
       Math.min(longestProbePauseMillis, firstPauseMillis * 2 ** this.pauses++) * (1 - jitter * random)
   }

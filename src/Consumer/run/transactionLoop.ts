@@ -61,12 +61,12 @@ interface Setback {
 class Pausing implements FailedCall<unknown> {
   readonly wait: Wait
   readonly cause: Cause.Cause<unknown>
-  readonly mark: number
+  readonly round: number
 
-  constructor(wait: Wait, { cause, mark }: FailedCall<unknown>) {
+  constructor(wait: Wait, { cause, round }: FailedCall<unknown>) {
     this.wait = wait
     this.cause = cause
-    this.mark = mark
+    this.round = round
   }
 }
 
@@ -231,7 +231,7 @@ class TransactionLoop<A, R> {
     let messages = yield* this.committable(group)
     for (let brokenOff = 0; messages.length > 0;) {
       const tried = messages
-      const { mark } = this.deps.outage
+      const { round } = this.deps.outage
       const setback = yield* this.attempt(
         tried.filter((message) => !badOnes.has(message)),
         tried.filter((message) => badOnes.has(message)),
@@ -243,7 +243,7 @@ class TransactionLoop<A, R> {
         })
       )
       if (setback === undefined) {
-        if (tried.length > bad.length) this.calls.onSuccess(mark)
+        if (tried.length > bad.length) this.calls.onSuccess(round)
         return undefined
       }
       const { cause, step } = setback
@@ -260,7 +260,9 @@ class TransactionLoop<A, R> {
       }
       if (isHandlersFault(setback)) return cause
       if (step === "letters" || isRefusal(error) || (step !== "begin" && ++brokenOff > maxBrokenOff)) {
-        if (step !== "letters" && isLostSend(error)) return yield* Effect.fail(new Pausing(sendOutage, { cause, mark }))
+        if (step !== "letters" && isLostSend(error)) {
+          return yield* Effect.fail(new Pausing(sendOutage, { cause, round }))
+        }
         giveBack(messages, "blameless")
         yield* this.reportSetback(tried, setback, "they will be redelivered")
         return undefined
@@ -297,7 +299,7 @@ class TransactionLoop<A, R> {
   ): Effect.Effect<Setback | undefined, Pausing, R> {
     const { calls, deps: { internals, letters }, handler } = this
     const all = [...good, ...bad]
-    const { mark } = this.deps.outage
+    const { round } = this.deps.outage
     let step: Setback["step"] = "begin"
     const work = Effect.gen(function*() {
       yield* calls.pause
@@ -316,7 +318,7 @@ class TransactionLoop<A, R> {
       Effect.matchCauseEffect({
         onSuccess: () => Effect.undefined,
         // A stopped loop doesn't get here, so it uses no attempt for a spent payload.
-        onFailure: (cause) => this.afterAbort(good, all, { step, cause }, mark)
+        onFailure: (cause) => this.afterAbort(good, all, { step, cause }, round)
       })
     )
   }
@@ -326,16 +328,16 @@ class TransactionLoop<A, R> {
     good: Group<A>,
     all: Group<A>,
     setback: Setback,
-    mark: number
+    round: number
   ): Effect.fn.Return<Setback, Pausing> {
     const { cause, step } = setback
     if (isHandlersFault(setback)) {
       const wait = refusalAmong(good) === undefined ? yield* this.askForWait(good, cause) : undefined
       this.calls.noteError(good, cause)
-      if (wait !== undefined) return yield* Effect.fail(new Pausing(wait, { cause, mark }))
+      if (wait !== undefined) return yield* Effect.fail(new Pausing(wait, { cause, round }))
       this.onHandlersFault(good)
     } else if (step === "handler" && isLostSend(Cause.squash(cause)) && all.some(isSpent)) {
-      return yield* Effect.fail(new Pausing(sendOutage, { cause, mark }))
+      return yield* Effect.fail(new Pausing(sendOutage, { cause, round }))
     }
     if (step !== "begin") takeBackAfterFailure(this.deps, all)
     return setback

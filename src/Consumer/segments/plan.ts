@@ -36,14 +36,14 @@ export const startOf = (from: From, first: Layout, { id }: Segment): Start => {
   const known = first.segments.get(id)
   if (typeof from === "object") {
     const after = from.get(id) ?? MessageId.earliest
-    return known?.isSealed === true && isFinishedMark(after) ? "finished" : TopicPosition.ofMessage(after, false)
+    return known?.isSealed === true && isFinishedId(after) ? "finished" : TopicPosition.ofMessage(after, false)
   }
   if (known === undefined || from === "earliest") return TopicPosition.everything
   return known.isSealed ? "finished" : TopicPosition.ofMessage(MessageId.latest, false)
 }
 
 /** A checkpoint has `MessageId.latest` for a sealed segment that is read to its end. */
-export const isFinishedMark = (id: MessageId.MessageId): boolean => MessageId.Order(id, MessageId.latest) === 0
+export const isFinishedId = (id: MessageId.MessageId): boolean => MessageId.Order(id, MessageId.latest) === 0
 
 /** The broker deals the buckets among the members that share a segment, so each of them names all. */
 export const bucketDispatchOf = (segment: Segment): KeySharedMetaInput => ({

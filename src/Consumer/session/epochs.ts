@@ -66,7 +66,7 @@ export class Epochs extends SessionComponent<Deps> {
    * Drops the undelivered messages before a resubscribe. A reader keeps its queue, because no cursor stops the broker from deleting
    * those messages. Returns the entry at which a non-durable subscription must start.
    */
-  startOver(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
+  beginForSubscribe(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
     const { buffer, entryReader, position: { continuity, cursor, isMoving, reader } } = this.deps
     // Chunks from before a seek are void.
     const firstUnfinished = isMoving ? undefined : entryReader.firstUnfinished
@@ -132,7 +132,7 @@ export class Epochs extends SessionComponent<Deps> {
   redeliverAfter(millis: number): void {
     const { buffer, subscription, timers } = this.deps
     buffer.pausedUntil = timers.now + millis
-    if (subscription.connection === undefined) this.startOver()
+    if (subscription.connection === undefined) this.beginForSubscribe()
     else this.resubscribe()
   }
 
@@ -143,7 +143,7 @@ export class Epochs extends SessionComponent<Deps> {
       subscription.whenPositioned(() => position.moves === moves && this.redeliverAll())
     } else if (this.settings.singleActive) {
       // The next subscribe brings everything again. The queued messages would overtake the earlier ones until then.
-      this.startOver()
+      this.beginForSubscribe()
     }
   }
 
@@ -193,7 +193,7 @@ export class Epochs extends SessionComponent<Deps> {
       return void this.begin()
     }
     subscription.leave()
-    this.startOver(earlier)
+    this.beginForSubscribe(earlier)
     // The reader goes back for the first chunks of a message. Drop the pending acknowledgements, because they may cover those
     // chunks.
     if (earlier !== undefined) ackSender.void()

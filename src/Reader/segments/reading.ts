@@ -11,7 +11,7 @@ import * as Result from "effect/Result"
 import * as Checkpoint from "../../Checkpoint.ts"
 import { type Deadline, deadlineIn } from "../../Client/sessions/supervisor.ts"
 import * as TopicPosition from "../../Consumer/position.ts"
-import { type From, isFinishedMark } from "../../Consumer/segments/plan.ts"
+import { type From, isFinishedId } from "../../Consumer/segments/plan.ts"
 import type { Segments } from "../../Consumer/segments/segments.ts"
 import type { ConsumerSession } from "../../Consumer/session/interfaces.ts"
 import type { Envelope } from "../../Message.ts"
@@ -50,7 +50,7 @@ const fromOf = (
     const position = typeof given === "object" && given !== null && "messageId" in given ? given.messageId : given
     const place = yield* TopicPosition.resolve(position!, false, now)
     if (place._tag === "Time") return place
-    const isLatest = isFinishedMark(place.after)
+    const isLatest = isFinishedId(place.after)
     if (isEnd(place.after) && !(isLatest && inclusive)) return isLatest ? "latest" : "earliest"
     return yield* Result.fail(
       "one message is no position on a scalable topic, which has several segments; use a checkpoint or a time"
@@ -96,7 +96,7 @@ export class ScalableReading implements Reading {
             this.name
           )
         }
-        const lost = named.filter(([id, after]) => !layout.segments.has(id) && !isFinishedMark(after))
+        const lost = named.filter(([id, after]) => !layout.segments.has(id) && !isFinishedId(after))
         yield* segments.warnOfPruned(lost.map(([id]) => id))
         yield* segments.startAt(from, deadline)
       }

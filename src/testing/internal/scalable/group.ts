@@ -73,7 +73,7 @@ export class Group {
     }
   }
 
-  /** Tells the members their shares, and starts over with the shortest pause between looks. */
+  /** Tells the members their shares, and begins again with the shortest pause between looks. */
   changed(except?: string): void {
     if (this.context.drainCheckMillis === 0) this.findDrained()
     else this.lookAfter(this.context.drainCheckMillis)

@@ -1,6 +1,6 @@
 /** Acknowledged entries are remembered only while the broker may still redeliver them. */
 import { assert, describe, it } from "@effect/vitest"
-import { mark } from "../../../../src/Consumer/messages/ackedBatch.ts"
+import { setDone } from "../../../../src/Consumer/messages/ackedBatch.ts"
 import { AckedDuplicates } from "../../../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
 import type { EntryId } from "../../../../src/MessageId.ts"
 
@@ -24,7 +24,7 @@ describe("AckedDuplicates", () => {
     copies.onDoneUpTo(entry(2), [entry(4)])
     assert.deepStrictEqual([1, 2, 3, 4].map((id) => copies.isDone(entry(id))), [true, true, false, true])
     const batch = copies.batchOf(entry(3), 2)
-    assert.deepStrictEqual([mark(batch, 1), mark(batch, 1), batch.left], [true, false, 1])
+    assert.deepStrictEqual([setDone(batch, 1), setDone(batch, 1), batch.left], [true, false, 1])
     copies.subscribe()
     assert.deepStrictEqual([1, 2, 3, 4].map((id) => copies.isDone(entry(id))), [false, false, false, false])
     assert.strictEqual(copies.batchOf(entry(3), 2), batch)
