@@ -31,25 +31,25 @@ export const parseRelease = (text: string): Release => {
   return release
 }
 
-/** Says why this folder can't give the release's files, if it can't. */
-export const whyUnavailable = (root: string, release: Release): string | undefined => {
+/** Says why this folder can't give the commit's files, if it can't. */
+export const whyUnavailable = (root: string, commit: string): string | undefined => {
   const git = (...args: ReadonlyArray<string>) => spawnSync("git", args, { cwd: root, encoding: "utf8" })
   const { error, status, stdout } = git("rev-parse", "--show-prefix")
   if (error !== undefined) return "git is not installed"
   // An unpacked package may lie inside another project's clone.
   if (status !== 0 || stdout.trim() !== "") return "this folder is not a git clone"
-  if (git("cat-file", "-e", `${release}^{commit}`).status === 0) return undefined
+  if (git("cat-file", "-e", `${commit}^{commit}`).status === 0) return undefined
   return git("rev-parse", "--is-shallow-repository").stdout.trim() === "true"
-    ? `this clone is shallow and lacks commit ${release}. Run \`git fetch --unshallow\``
-    : `this clone lacks commit ${release}`
+    ? `this clone is shallow and lacks commit ${commit}. Run \`git fetch --unshallow\``
+    : `this clone lacks commit ${commit}`
 }
 
-/** Replaces the folder with the release's files. */
-export const unpack = (root: string, release: Release, folder: string): void => {
+/** Replaces the folder with the commit's files. */
+export const unpack = (root: string, commit: string, folder: string): void => {
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
   const archive = join(folder, "release.tar")
-  execFileSync("git", ["archive", "--output", archive, release], { cwd: root })
+  execFileSync("git", ["archive", "--output", archive, commit], { cwd: root })
   execFileSync("tar", ["-xf", "release.tar"], { cwd: folder })
   rmSync(archive)
 }

@@ -1,0 +1,57 @@
+/** The right values, the known faults that miss them, and what is worse than in the last release on purpose. */
+import { cellsOf } from "./cells.ts"
+import type { AcceptedDifference, Bound, ExpectedFailure } from "./judge.ts"
+
+export const bounds: ReadonlyArray<Bound> = [
+  // A lone worker has nobody to race with, even if its handler ignores the signal.
+  {
+    cells: cellsOf(["projector", "timedProjector", "forwarder", "selective", "plain", "longJobs", "manyTenants"]),
+    atMost: { staleKeys: 0, overlaps: 0 }
+  },
+  // Peers whose handlers stop at their signal.
+  { cells: cellsOf(["biller", "exclusiveWithStandby", "archiver"]), atMost: { staleKeys: 0, overlaps: 0 } },
+  // An outage that the client knows of uses no attempt.
+  { cells: cellsOf(["forwarder", "wrapping", "selective"]), atMost: { deadLetters: 0 } },
+  // The pauses of `retry` slow the worker, so no event has its second delivery before the database is back.
+  { cells: ["retrying/outage"], atMost: { deadLetters: 0 } },
+  // 230 keys have an event in the outage. Each fails about once, beside the probes.
+  { cells: ["selective/outage"], atMost: { failedCalls: 350 } },
+  // One tenant stops no other.
+  {
+    cells: cellsOf(["projector", "biller", "archiver", "throttled", "plain", "fanOut", "manyTenants"], ["deadTarget"]),
+    atMost: { waiting: 0 }
+  }
+]
+
+/** Whoever mends one of these faults deletes its entry. */
+export const expectedFailures: ReadonlyArray<ExpectedFailure> = [
+  {
+    name: "the promise of an interrupted Effect handler runs on",
+    cells: cellsOf(["projector", "timedProjector"], ["unload", "cut"]),
+    counts: ["staleKeys", "overlaps"]
+  },
+  {
+    name: "a long job runs beside itself",
+    cells: cellsOf(["longJobs"], ["unload", "cut", "brokerRestart"]),
+    counts: ["overlaps"]
+  },
+  {
+    name: "a cut-off Exclusive worker overwrites its replacement's values",
+    cells: ["exclusiveWithStandby/cut"],
+    counts: ["staleKeys", "overlaps"]
+  },
+  { name: "retry turns an outage into dead letters", cells: ["retrying/outage"], counts: ["deadLetters"] },
+  { name: "due messages take every turn on Shared", cells: ["throttled/deadTarget"], counts: ["waiting"] },
+  { name: "one full quota stops all tenants", cells: ["fanOut/deadTarget"], counts: ["waiting"] },
+  { name: "a timeout during a send's outage uses an attempt", cells: ["forwarder/outage"], counts: ["deadLetters"] },
+  {
+    name: "a wrapped error of a send uses an attempt",
+    cells: ["wrapping/outage", "wrapping/deadTarget"],
+    counts: ["deadLetters"]
+  },
+  { name: "the success of an ignored event ends an outage", cells: ["selective/outage"], counts: ["failedCalls"] },
+  { name: "one topic's pile-up stops all topics", cells: ["manyTenants/deadTarget"], counts: ["waiting"] }
+]
+
+/** A release empties this list. */
+export const accepted: ReadonlyArray<AcceptedDifference> = []

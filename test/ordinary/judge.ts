@@ -1,0 +1,98 @@
+/** Judges a cell by its counts, by those of the release, and by the lists of `expectations.ts`. Pure. */
+import type { Cell } from "./cells.ts"
+import type { Counts } from "./counts.ts"
+import type { Outcome } from "./play.ts"
+
+/** A loss is not among these, because no list can allow one. */
+export const comparedCounts = ["staleKeys", "deadLetters", "repeats", "overlaps", "waiting", "failedCalls"] as const
+export type CountName = typeof comparedCounts[number]
+
+/** The right value of a count, whatever the release does. */
+export interface Bound {
+  readonly cells: ReadonlyArray<Cell>
+  readonly atMost: Partial<Record<CountName, number>>
+}
+
+/** A known fault. Each of its counts exceeds a bound in each of its cells. It excuses nothing that is worse than in the release. */
+export interface ExpectedFailure {
+  readonly name: string
+  readonly cells: ReadonlyArray<Cell>
+  readonly counts: ReadonlyArray<CountName>
+}
+
+/** A count that is clearly worse than the release's in each of these cells, on purpose. It excuses nothing beyond a bound. */
+export interface AcceptedDifference {
+  readonly cells: ReadonlyArray<Cell>
+  readonly count: CountName
+  readonly upTo: number
+  /** What users have to do. The changelog must have these words. */
+  readonly upgradeStep: string
+}
+
+export interface Expectations {
+  readonly bounds: ReadonlyArray<Bound>
+  readonly expectedFailures: ReadonlyArray<ExpectedFailure>
+  readonly accepted: ReadonlyArray<AcceptedDifference>
+}
+
+/**
+ * A count is clearly worse if it exceeds one and a half times the release's. So one stale key, dead letter or overlap is worse than none.
+ * Repeats, waits and failed calls come with any trouble, and vary with its timing. So they may be higher by another fiftieth of the events.
+ *
+ * Many events can wait for nearly the same time. So that a second more doesn't decide, the release's count is that for half the time.
+ */
+export const isClearlyWorse = (name: CountName, tested: Counts, released: Counts): boolean => {
+  const before = name === "waiting" ? released.delayed : released[name]
+  const allowance = name === "repeats" || name === "waiting" || name === "failedCalls" ? tested.events / 50 : 0
+  return tested[name] > 1.5 * before + allowance
+}
+
+const ofCell = <A extends { readonly cells: ReadonlyArray<Cell> }>(list: ReadonlyArray<A>, cell: Cell) =>
+  list.filter(({ cells }) => cells.includes(cell))
+
+const againstBounds = (cell: Cell, name: CountName, counts: Counts, { bounds, expectedFailures }: Expectations) => {
+  const most = Math.min(...ofCell(bounds, cell).map(({ atMost }) => atMost[name] ?? Infinity))
+  const expected = ofCell(expectedFailures, cell).find(({ counts }) => counts.includes(name))
+  if (counts[name] > most) return expected ? [] : [`${name} is ${counts[name]}, and the right value is at most ${most}`]
+  return expected ? [`${name} no longer fails; remove that from the expected failure "${expected.name}"`] : []
+}
+
+const againstRelease = (cell: Cell, name: CountName, tested: Counts, released: Counts, lists: Expectations) => {
+  const accepted = ofCell(lists.accepted, cell).find(({ count }) => count === name)
+  if (!isClearlyWorse(name, tested, released)) {
+    return accepted ? [`${name} is not clearly worse; remove that from the accepted differences`] : []
+  }
+  const text = `${name} is ${tested[name]}, which is clearly worse than the release's ${released[name]}`
+  return accepted === undefined
+    ? [text]
+    : tested[name] > accepted.upTo
+    ? [`${text}; ${accepted.upTo} are accepted`]
+    : []
+}
+
+/** Says why a cell fails. `released` is undefined if the release lacks what the worker uses. */
+export const problemsOf = (
+  cell: Cell,
+  { counts, faults }: Outcome,
+  released: Outcome | undefined,
+  lists: Expectations
+): Array<string> => {
+  if (counts === undefined) return [...faults]
+  const before = released?.counts
+  return [
+    ...counts.lost > 0 ? [`${counts.lost} events are lost`] : [],
+    ...faults,
+    ...released !== undefined && before === undefined ? [`the release gives no counts: ${released.faults}`] : [],
+    ...comparedCounts.flatMap((name) => [
+      ...before === undefined ? [] : againstRelease(cell, name, counts, before, lists),
+      ...againstBounds(cell, name, counts, lists)
+    ])
+  ]
+}
+
+/** The upgrade steps that a changelog lacks. Line breaks count as blanks. */
+export const missingSteps = (accepted: ReadonlyArray<AcceptedDifference>, changelog: string): Array<string> => {
+  const inOneLine = (text: string) => text.trim().replaceAll(/\s+/g, " ")
+  return accepted.map(({ upgradeStep }) => inOneLine(upgradeStep))
+    .filter((step) => step === "" || !inOneLine(changelog).includes(step))
+}
