@@ -492,35 +492,31 @@ describe("several processes on one store folder", () => {
     60_000
   )
 
-  it.live(
-    "a process killed in mid-write leaves no partial object, and the next put succeeds",
-    () =>
-      inFolder((folder) =>
-        Effect.gen(function*() {
-          const store = yield* storeIn(folder)
-          // At whatever moment: while it digests, writes, syncs or renames.
-          for (const word of ["putting 0", "putting 1", "putting 2"]) {
-            yield* killAfter(start(folder, "forever", "6000000", "9"), word)
-            for (const file of objectsIn(folder)) {
-              const bytes = readFileSync(file)
-              assert.strictEqual(keyFor(bytes), basename(file))
-            }
-          }
-          // In the middle of the bytes for sure: some are on the disk, under another name.
-          yield* killAfter(start(folder, "stream", "1000000", "9"), "written")
-          const half = filesIn(join(folder, ".incoming")).filter((file) => statSync(file).size >= 1_000_000)
-          assert.isAtLeast(half.length, 1)
-          const listed = yield* Stream.runCollect(store.list)
-          assert.strictEqual(listed.length, objectsIn(folder).length)
-          const bytes = new Uint8Array(1_000_000).fill(9)
-          assert.isFalse(yield* store.has(keyFor(bytes)))
-          const claim = yield* outputOf(start(folder, "once", "1000000", "9"))
-          const codec = ClaimCheck.wrap(Codec.bytes, { store })
-          assert.deepStrictEqual(Buffer.from(yield* codec.decode(Buffer.from(claim.trim(), "hex"))), Buffer.from(bytes))
-        })
-      ),
-    60_000
+  // The kill comes at whatever moment: while the process digests, writes, syncs or renames.
+  it.live.each([0, 1, 2])(
+    "a process killed at its put %i leaves no partial object",
+    (put) =>
+      inFolder(Effect.fnUntraced(function*(folder) {
+        yield* killAfter(start(folder, "forever", "6000000", "9"), `putting ${put}`)
+        const objects = objectsIn(folder)
+        assert.isAtLeast(objects.length, put)
+        for (const file of objects) assert.strictEqual(keyFor(readFileSync(file)), basename(file))
+      }))
   )
+
+  it.live("a process killed in mid-write leaves no partial object, and the next put succeeds", () =>
+    inFolder(Effect.fnUntraced(function*(folder) {
+      yield* killAfter(start(folder, "stream", "1000000", "9"), "written")
+      const [half] = filesIn(join(folder, ".incoming"))
+      assert.isAtLeast(statSync(half).size, 1_000_000)
+      const store = yield* storeIn(folder)
+      assert.isEmpty(yield* Stream.runCollect(store.list))
+      const bytes = Buffer.alloc(1_000_000, 9)
+      assert.isFalse(yield* store.has(keyFor(bytes)))
+      const codec = ClaimCheck.wrap(Codec.bytes, { store, threshold: 0 })
+      assert.isTrue(bytes.equals(yield* Effect.flatMap(codec.encode(bytes), codec.decode)))
+      assert.isTrue(yield* store.has(keyFor(bytes)))
+    })))
 
   it.live("a put that races with removeUnused in another process never loses its object", () =>
     inFolder((folder) =>
