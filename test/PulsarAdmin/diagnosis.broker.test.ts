@@ -39,9 +39,15 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
   for (const type of ["exclusive", "failover", "shared"] as const) {
     test(`a handler that always fails is diagnosed as redelivering: ${type}`, function*(_, name) {
       const consumer = yield* Consumer.make({ topic: texts(name), subscription, type, nackDelay: "300 millis" })
-      yield* Effect.forkScoped(Stream.runForEach(consumer.messages, consumer.nack))
       yield* (yield* Producer.make({ topic: texts(name) })).sendAll(Array(50).fill("x"))
-      const { cause, message } = yield* firstFinding(name)
+      // Between a request for redelivery and the next delivery, the broker shows nobody who holds a message. So each look comes before the nacks.
+      const round = Effect.gen(function*() {
+        const held = yield* Effect.replicateEffect(consumer.receive, 50)
+        const { findings } = yield* look(name)
+        yield* Effect.forEach(held, (message) => consumer.nack(message))
+        return findings
+      })
+      const [{ cause, message }] = yield* until(round, (findings) => findings.length > 0)
       assert.strictEqual(cause, "redelivering")
       assert.match(message, /again and again/)
     })
