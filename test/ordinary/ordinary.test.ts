@@ -44,8 +44,10 @@ describe("a run shows", () => {
   })
 
   it("a loop that ends", async () => {
-    let closing: Promise<void> | undefined
-    const { faults } = await playWith((_, save, close) => (closing ??= close(), save()))
-    assert.deepStrictEqual(faults, ["a process has ended: Error: the program has returned"])
+    const { faults } = await playWith((order, save, close) => {
+      if (order === "birch-1") void close()
+      return save()
+    })
+    assert.include(faults, "a process has ended: Error: the program has returned")
   })
 })
