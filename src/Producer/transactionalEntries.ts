@@ -124,6 +124,8 @@ export class TransactionalEntries {
     const message = `a message to ${this.pipeline.topic}`
     if (isNew && isRepeated) {
       transaction.doom("disconnected", `${message} was written again after a reconnect, and may be stored twice`)
+    } else if (!isNew && entry.isOvertaken === true) {
+      transaction.doom("disconnected", `${message} was overtaken before a reconnect, and may be lost`)
     } else if (!isNew && (!isRepeated || entry.damaged === true || entry.unbatched?.damaged === true)) {
       transaction.doom("duplicate", `deduplication dropped ${message}; check the producer's name and initialSequenceId`)
     }

@@ -2,7 +2,7 @@
  * The pending queue: a producer's entries that await receipts, oldest first, and which of them are written. It matches
  * receipts and timeouts to entries.
  *
- * Receipts are matched strictly in order. All chunks of a message share a sequence id, so an id alone doesn't identify
+ * Receipts are matched in order. All chunks of a message share a sequence id, so an id alone doesn't identify
  * an entry (see docs/protocol.md#receipts).
  */
 import { Fifo } from "../internal/fifo.ts"
@@ -19,6 +19,9 @@ export interface Pending {
   progressedAt(): number
   /** The number of the connection on which the entry was last written. */
   writtenOn?: number | undefined
+  readonly transaction?: object | undefined
+  /** Whether a later entry was stored before this one. Deduplication then drops a second copy even if the first is lost. */
+  isOvertaken?: boolean
 }
 
 /** The result of matching a receipt to the pending queue. */
@@ -110,7 +113,27 @@ export class UnconfirmedEntries<E extends Pending> {
       this.entries.shift()
       return { _tag: "Completed", entry: head }
     }
+    const entry = this.takeOvertaking(sequenceId)
+    if (entry !== undefined) return { _tag: "Completed", entry }
     return { _tag: sequenceId < head.sequenceId ? "Late" : "LostOrder" }
+  }
+
+  /**
+   * Removes the oldest entry outside a transaction, if it has this id. A broker holds a topic's first transactional entries back until it
+   * has stored a snapshot, and stores the others meanwhile.
+   */
+  private takeOvertaking(sequenceId: number): E | undefined {
+    const overtaken: Array<E> = []
+    for (const entry of this.entries) {
+      if (entry.transaction !== undefined) {
+        overtaken.push(entry)
+        continue
+      }
+      if (!isOf(entry, sequenceId)) return undefined
+      for (const earlier of overtaken) earlier.isOvertaken = true
+      return this.remove((other) => other === entry)[0]
+    }
+    return undefined
   }
 
   /** The pending entries with this sequence id: one entry, or several chunks of a message. */

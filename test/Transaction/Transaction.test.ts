@@ -299,6 +299,43 @@ describe("inside a transaction", () => {
   }, { deduplication: true })
 })
 
+describe("a transactional message that the broker holds back", () => {
+  /** Starts a transaction whose message the broker has received, and doesn't store until `release`. */
+  const holdFirst = Effect.fnUntraced(function*(broker: TestBroker.TestBroker) {
+    const topic = textTopic()
+    const producer = yield* Producer.make({ topic, name: "p", sending: "chunk", maxMessageSize: 500 })
+    const held = yield* Deferred.make<() => void>()
+    broker.on("SEND", 1, TestBroker.run(({ handle }) => Deferred.succeed(held, handle)))
+    const outcome = yield* Effect.forkChild(outcomeOf(committed(producer.send("inside"))))
+    return { outcome: Fiber.join(outcome), producer, release: yield* Deferred.await(held), topic }
+  })
+
+  test("is overtaken by plain messages, chunked ones too, without a reconnect", function*(broker) {
+    const { outcome, producer, release, topic } = yield* holdFirst(broker)
+    const outside = ["small", "large".repeat(300)]
+    yield* inTime(producer.sendAll(outside))
+    release()
+    assert.strictEqual(yield* inTime(outcome), "ok")
+    assert.lengthOf(sent(broker, "PRODUCER"), 1)
+    assert.deepStrictEqual(yield* contentOf(topic), [...outside, "inside"])
+  })
+
+  test("doesn't excuse a receipt that skips a plain message", function*(broker) {
+    const { outcome, producer, topic } = yield* holdFirst(broker)
+    broker.on("SEND", 1, TestBroker.drop)
+    yield* inTime(producer.sendAll(["lost", "next"]))
+    assert.strictEqual(yield* inTime(outcome), "disconnected")
+    assert.include(yield* contentOf(topic), "lost")
+  })
+
+  test("is not taken for stored if deduplication drops its second copy after it was overtaken", function*(broker) {
+    const { outcome, producer } = yield* holdFirst(broker)
+    yield* inTime(producer.send("outside"))
+    broker.dropConnections()
+    assert.strictEqual(yield* inTime(outcome), "disconnected")
+  }, { deduplication: true })
+})
+
 describe("ending a transaction", () => {
   test("a transaction survives a coordinator move and a lost connection", function*(broker) {
     const { output, producer } = yield* pipeline()

@@ -46,6 +46,25 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* allAcked(broker, input.name)
     })
 
+    for (const options of [{ sending: "batch" }, { sending: "chunk", maxMessageSize: 1000 }] as const) {
+      test(
+        `with sending ${options.sending}, plain messages may overtake a topic's first transaction, and each is stored once`,
+        function*(_, wire) {
+          const topic = textTopic()
+          const producer = yield* Producer.make({ topic, ...options })
+          const [inside, outside] = ["t", "p"].map((prefix) => numbered(20, prefix).map((it) => it.padEnd(2500, ".")))
+          const isWritten = yield* Deferred.make<void>()
+          wire.onEach("SEND", (forward) => (forward(), Deferred.doneUnsafe(isWritten, Effect.void)))
+          yield* Effect.all(
+            [committed(producer.sendAll(inside)), Effect.andThen(Deferred.await(isWritten), producer.sendAll(outside))],
+            { concurrency: 2 }
+          )
+          assert.lengthOf(wire.commands("PRODUCER"), 1)
+          assert.sameMembers(yield* contentOf(topic), [...inside, ...outside])
+        }
+      )
+    }
+
     testOn(getBroker)(
       "a switch of clusters leaves no transaction open on the old one",
       (broker) =>
