@@ -61,6 +61,7 @@ const codecOf = <C>(operation: string, options: { readonly codec: C }): C => {
  *
  * - A new consumer requests its whole `receiverQueueSize` at once, despite `maxReceiveBytes`. With large messages,
  *   choose a small queue.
+ * - An overloaded broker drops messages. Their sends fail with a retryable `ServiceNotReadyError`.
  * - Readers and table views begin with the next message, and `messagesToEnd` is empty.
  * - All messages have the same id, so you can't use an id as a position. A seek to `"earliest"`, `"latest"` or a time
  *   only drops the queued messages.

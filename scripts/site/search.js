@@ -179,7 +179,7 @@ const weightOf = ({ kind, name, parent = name }, text) => {
 
 /**
  * Rare words rank high. As headings, options such as `maxPendingMessages` and codes such as
- * `message_dropped` would outrank every guide in a search for "message".
+ * `message_skipped` would outrank every guide in a search for "message".
  */
 const fieldOf = (name, text) =>
   text === undefined ? "name" : /^[a-z]+[A-Z_\d]\w*$/.test(name) ? "identifier" : "heading"

@@ -5,7 +5,7 @@ import type { SessionState } from "../Client/sessions/sessionState.ts"
 import { advice } from "../internal/advice.ts"
 import { defaultMaxMessageSize } from "../Protocol/frame.ts"
 import { pulsar } from "../Protocol/PulsarApiGenerated.js"
-import { NotAllowedError, type PulsarError } from "../PulsarError.ts"
+import { NotAllowedError, type PulsarError, ServiceNotReadyError } from "../PulsarError.ts"
 import { type Entry, entrySize } from "./entryWriter.ts"
 import type { Settings } from "./options.ts"
 
@@ -50,6 +50,14 @@ export const whyNoReceipt = (
 /** Added to a timeout's explanation if the connection has taken the bytes only slowly. */
 export const narrowLink =
   ". The bytes were leaving slowly: on a narrow link, send chunks that take only a few seconds each (maxMessageSize)"
+
+/** The reason for a receipt without an id on a non-persistent topic, which has no deduplication. */
+export const droppedByBroker = (): ServiceNotReadyError =>
+  new ServiceNotReadyError({
+    message: "the overloaded broker has dropped this message of a non-persistent topic; send it again, send fewer " +
+      "messages at once, or use a persistent topic",
+    overloaded: true
+  })
 
 /**
  * Recognizes a rejection by the topic's own size limit. Brokers neither announce that limit nor give it an error code.

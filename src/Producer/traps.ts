@@ -72,13 +72,6 @@ export class SendTraps {
       case "firstReceipt":
         return void this.internals.traps.sentTo.set(shownNameOf(settings), true)
       case "duplicate": {
-        if (!settings.isPersistent) {
-          return this.warn(
-            "message_dropped",
-            "an overloaded broker has dropped a message of this non-persistent topic, and its send has succeeded as " +
-              "Deduplicated; send fewer messages at once, or use a persistent topic"
-          )
-        }
         if (!this.hasOwnIds || !pipeline.sequenceIds.hasGoneBack || this.once.isDone("sequence_id_not_rising")) return
         // After a failure, a repeated id is a retry.
         for (const count of pipeline.stats.failures.values()) if (count > 0) return

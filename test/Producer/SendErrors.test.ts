@@ -87,7 +87,19 @@ describe("Producer: errors and receipts by id", () => {
     connection.duplicate(0)
     connection.receiptFor(2)
     assert.strictEqual(connection.handler, session, "still on its connection")
-    assert.deepStrictEqual(heard, ["Deduplicated", "MessageId", "MessageId"])
+    assert.deepStrictEqual(heard, ["failed", "MessageId", "MessageId"])
+  })
+
+  it("a batch that a non-persistent topic drops fails retryably, and leaves nothing reserved", () => {
+    const batching = { maxMessages: 2, maxBytes: 1000, maxDelay: Duration.millis(1), byKey: false, mixKeys: false }
+    const { budget, connect, errors, heard, send, session } = outcomes(batching, "non-persistent://public/default/t")
+    const connection = connect(5000)
+    for (const size of [1, 2]) send({ ...item(size), alone: undefined })
+    assert.lengthOf(connection.written, 1)
+    connection.duplicate(0)
+    assert.deepStrictEqual(heard, ["failed", "failed"])
+    assert.isTrue(errors.every(({ isRetryable, message }) => isRetryable && message.includes("has dropped")))
+    assert.deepStrictEqual([session.pendingMessages, budget.used], [0, 0])
   })
 
   it("a PersistenceError for any pending message makes the producer reconnect and resend all of them", () => {

@@ -337,20 +337,6 @@ describe("traps of a producer", () => {
     broker.createPartitionedTopic(topicName, 5)
     yield* minutes(2)
   })
-
-  trap("message_dropped", "a receipt without an id on a non-persistent topic", function*(isWrong, broker) {
-    const none = { low: -1, high: -1, unsigned: true }
-    const receipt = TestBroker.reply(({ command: { send } }) => ({
-      type: pulsar.proto.BaseCommand.Type.SEND_RECEIPT,
-      sendReceipt: {
-        producerId: send!.producerId,
-        sequenceId: send!.sequenceId,
-        messageId: { ledgerId: none, entryId: none }
-      }
-    }))
-    if (isWrong) broker.on("SEND", 1, receipt)
-    yield* (yield* Producer.make({ topic: volatile })).send("a")
-  })
 })
 
 describe("traps of a client", () => {

@@ -5,6 +5,7 @@ import { assert, describe } from "@effect/vitest"
 import { Effect, Stream } from "effect"
 import { Codec, Consumer, MessageId, Producer, Reader, TableView, Topic } from "../../src/index.ts"
 import { eventually } from "../support/eventually.ts"
+import { tappedTestOn } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
 import { idOf, receiveN, testOn, topicName } from "./support.ts"
 
@@ -50,6 +51,35 @@ export const nonPersistent = (name: string, getBroker: () => Broker) =>
         yield* producer.send("next")
         assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["next"])
       }))
+
+    tappedTestOn(getBroker)(
+      "of a burst on a non-persistent topic, exactly the successful sends arrive",
+      function*(_, wire) {
+        const topic = Topic.make(`non-${topicName()}`, { codec: Codec.string })
+        const values = Array.from({ length: 2000 }, (_, i) => String(i))
+        // The broker also drops what it can't write at once, as behind the receipts on a shared connection.
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "s",
+          receiverQueueSize: 2 * values.length,
+          dedicatedConnection: true
+        })
+        const producer = yield* Producer.make({ topic, batching: false, maxPendingMessages: values.length })
+        // A real broker drops what exceeds its limit of messages in flight, so they must reach it together.
+        const held: Array<() => void> = []
+        wire.onEach("SEND", (forward) => {
+          if (held.push(forward) === values.length) { for (const release of held) release() }
+        })
+        const [sent, errors] = yield* Effect.partition(
+          values,
+          (value) => Effect.map(producer.send(value), ({ _tag }) => _tag === "MessageId" ? value : _tag),
+          { concurrency: "unbounded" }
+        )
+        assert.isFalse(sent.includes("Deduplicated"))
+        assert.isTrue(errors.every(({ reason }) => reason._tag === "ServiceNotReadyError"))
+        assert.sameMembers(yield* valuesOf(consumer, sent.length), sent)
+      }
+    )
 
     test("readers, table views and non-durable consumers get messages, also after an unload", (broker) =>
       Effect.gen(function*() {

@@ -31,6 +31,8 @@ export default async (project: TestProject) => {
         acknowledgmentAtBatchIndexLevelEnabled: "true",
         // Each eviction visits all topics, and the tests leave thousands. The default is 100 times a second.
         managedLedgerCacheEvictionFrequency: "2",
+        // With the default of 1,000, the broker stops reading before it would drop a message.
+        maxConcurrentNonPersistentMessagePerConnection: "200",
         // Only the suite `large` aborts transactions on this broker.
         transactionCoordinatorEnabled: String(process.env["FULL_SIZE"] === "1")
       }

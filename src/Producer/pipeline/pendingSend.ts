@@ -20,8 +20,7 @@ import type { Registered } from "../schemas.ts"
 
 /**
  * The result of a send that the broker deduplicated: it already had a message with this producer name and sequence id.
- * This is not an error, but there is no message id. On a non-persistent topic it means that an overloaded broker
- * dropped the message.
+ * This is not an error, but there is no message id.
  *
  * @category models
  */
