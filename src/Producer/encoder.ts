@@ -23,6 +23,7 @@ import { parentProperty, propertiesOf } from "../Tracing.ts"
 import { meantOptions } from "./forwarding/receivedMessage.ts"
 import { fieldsOf, keyGivenTwice, type SendOptions } from "./options.ts"
 import { encodedAtOnce } from "./partitionFanOut.ts"
+import { optionsFor } from "./passedOnIds.ts"
 import { keptCall } from "./payloadGuard.ts"
 import { incompleteRefusal } from "./pipeline/refusals.ts"
 
@@ -187,7 +188,7 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
         encodeOne(
           kept,
           value,
-          meantOptions(typeof options === "function" ? options(value, index) : options),
+          optionsFor(topic, meantOptions(typeof options === "function" ? options(value, index) : options)),
           common,
           trace
         )

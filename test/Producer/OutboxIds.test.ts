@@ -1,6 +1,6 @@
 /** An inbox takes two messages with one OUTBOX_ID for duplicates, and `sentWith` copies that property. */
 import { assert, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Stream } from "effect"
 import { Codec, Consumer, Producer, Topic, Transaction } from "../../src/index.ts"
 import * as Promises from "../../src/promises.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -42,6 +42,37 @@ it.live("a second value with one message's id is refused on the same topic", () 
       }]
     ]
     assert.deepStrictEqual(sent.map(({ properties, value }) => [value, properties]), expected)
+  }).pipe(Effect.provide(TestBroker.layer())))
+
+it.live("a copy for the message's own topic gets one new id from every call, and another for each subscription", () =>
+  Effect.gen(function*() {
+    const topic = Topic.make("own", { codec: Codec.bytes })
+    const [consumer, other] = yield* Effect.forEach(
+      ["s", "t"],
+      (subscription) => Consumer.make({ topic, subscription })
+    )
+    const [producer, multi] = [yield* Producer.make({ topic }), yield* Producer.makeMulti({ codec: topic.codec })]
+    const value = Uint8Array.of(1)
+    yield* producer.send(value, withId)
+    const message = yield* consumer.receive
+    const options = Consumer.sentWith(message)
+    yield* producer.send(value, message)
+    yield* producer.sendAll([value], () => options)
+    yield* multi.send(topic.name, value, options)
+    yield* (yield* Producer.make({ topic, sending: "chunk" })).sendStream(Stream.make(value), { ...options, length: 1 })
+    const [encoded] = yield* (yield* Producer.makeEncoder({ topic })).encodeAll([value], options)
+    yield* producer.send(value, encoded.options)
+    assert.include((yield* Effect.flip(producer.send(Uint8Array.of(2), options))).message, "two different messages")
+    yield* producer.send(value, Consumer.sentWith(yield* other.receive))
+    yield* producer.send(value, { properties: { ...options.properties, OUTBOX_ID: "mine" } })
+    const ids = (yield* Effect.replicateEffect(consumer.receive, 7)).map(({ properties }) => properties["OUTBOX_ID"])
+    // The derivation must not change, or a repeat after an upgrade would be a second message. Python's uuid5 gives the same.
+    assert.deepStrictEqual(ids, [
+      ...Array(5).fill("c7c22bae-920a-545b-bcac-4d716bbce2e2"),
+      "0f0827a9-a9bf-50b3-819b-7a664ff724ec",
+      "mine"
+    ])
+    assert.strictEqual(encoded.options.properties?.["OUTBOX_ID"], ids[0])
   }).pipe(Effect.provide(TestBroker.layer())))
 
 it.live("a message without an id may become two, and a failed send takes no id", () =>

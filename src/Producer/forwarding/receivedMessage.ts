@@ -2,19 +2,18 @@
  * Turns a received message into send options. A message has the type of send options as it is. But its `sequenceId` is another
  * producer's, and deduplication would drop the copies that came with it.
  */
-import type { Properties } from "../../internal/properties.ts"
 import type { SendOptions } from "../options.ts"
 import { markPassedOn } from "../passedOnIds.ts"
 import type { Producer } from "../producer.ts"
 import { addedToLetters } from "./letterProperties.ts"
+import type { Original } from "./ownCopies.ts"
 
 /** What a copy takes from a received message. */
-interface Received {
+interface Received extends Original {
   readonly sentKey: string | Uint8Array | undefined
   readonly hasNullKey: boolean
   readonly orderingKey: Uint8Array | undefined
   readonly eventTime: number | undefined
-  readonly properties: Properties
   readonly redeliveryCount: number
 }
 
