@@ -94,9 +94,11 @@ export const sqlStateOf = (error: unknown): string | undefined => {
   return severity === undefined ? undefined : code
 }
 
-/** Whether a statement has failed because the connection is gone: without the server's answer, or with its farewell. */
-export const isConnectionLost = (error: unknown): boolean =>
-  isSqlError(error) && error.reason.cause instanceof Error && /^(08|57P)/.test(sqlStateOf(error) ?? "08")
+/**
+ * Whether a message may be to blame for a failed statement: the server refuses its data (classes 22 and 23), or an earlier statement of
+ * the transaction has failed.
+ */
+export const mayBeOfMessage = (error: unknown): boolean => /^(22|23|25P02)/.test(sqlStateOf(error) ?? "")
 
 /** The text of a database failure for the log. The driver's own message is generic, and PostgreSQL's is in its cause. */
 export const reasonOf = (cause: Cause.Cause<unknown>): string => {

@@ -10,6 +10,7 @@ import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { Borrower } from "effect/sql/SqlConnection"
 import { isSqlError, type SqlError } from "effect/sql/SqlError"
+import type { Envelope } from "../Message.ts"
 import { endings, rolledBack, transactionBetween } from "../Sql/backgroundQuery.ts"
 import { foreignTransactionIn } from "../Sql/foreignTransaction.ts"
 import { reasonOf, refusal, sqlStateOf } from "../Sql/table.ts"
@@ -20,10 +21,21 @@ const advice = "the handler of an inbox must not commit; use a savepoint in plac
 const ended = "the handler has ended the inbox's transaction, or has run CLOSE ALL; " +
   "let it fail or use a savepoint in place of ROLLBACK, and close its cursors by name"
 /** PostgreSQL's error quotes the text that is no number. */
-const failingQuery = `SELECT advice::int FROM unnest(ARRAY['${advice}']) AS advice`
+const failingQuery = (text: string) => `SELECT advice::int FROM unnest(ARRAY['${text}']) AS advice`
 const isOfGuard = (error: unknown) => isSqlError(error) && reasonOf(Cause.fail(error)).includes(advice)
 
-const declare = (name: string) => `DECLARE ${name} CURSOR WITH HOLD FOR ${failingQuery}`
+const declare = (name: string, text = advice) => `DECLARE ${name} CURSOR WITH HOLD FOR ${failingQuery(text)}`
+
+const quoted = (text: string) => `'${text.replaceAll("'", "''")}'`
+const exists = (name: string) => `EXISTS (SELECT FROM pg_cursors WHERE name = '${name}')`
+
+/** A guard that stays until its transaction rolls back, at least to a savepoint before the inbox's call. */
+const lastingName = "pulsar_inbox_guard_declined"
+const declareLasting = `IF NOT ${exists(lastingName)} THEN EXECUTE ${
+  quoted(
+    declare(lastingName, "a declined message commits nothing; let the error of the inbox roll the transaction back")
+  )
+}; END IF;`
 
 /** The other guards count from 1. */
 const firstName = "pulsar_inbox_guard_0"
@@ -56,10 +68,11 @@ let names = 0
 
 /**
  * Runs the handler of the current transaction under a guard. The owner of a foreign transaction may catch the handler's error, and commit.
- * So after a failure the guard stays until `forget` has deleted the ids.
+ * So after a failure the guard stays until `forget` has deleted the ids, and for good if the handler has declined one of its messages.
  */
 export const withoutCommit =
-  (sql: SqlClient, forget: Effect.Effect<void, SqlError>) => <A, E, R>(handler: Effect.Effect<A, E, R>) =>
+  (sql: SqlClient, forget: Effect.Effect<void, SqlError>, messages: ReadonlyArray<Envelope>) =>
+  <A, E, R>(handler: Effect.Effect<A, E, R>) =>
     Effect.withFiber((fiber): Effect.Effect<A, E | SqlError, R> => {
       const name = freeNames.pop() ?? `pulsar_inbox_guard_${++names}`
       const run = (statement: string) => sql.unsafe(statement).unprepared
@@ -71,10 +84,10 @@ export const withoutCommit =
           ? Effect.void
           : Effect.fail(error))
       // A foreign connection may be in its next transaction by now, which a failed CLOSE would abort.
-      const closeForeign = () =>
-        run(
-          `DO 'BEGIN IF EXISTS (SELECT FROM pg_cursors WHERE name = ''${name}'') THEN EXECUTE ''CLOSE ${name}''; END IF; END'`
-        )
+      const closeForeign = () => {
+        const next = messages.some(({ isDeclined }) => isDeclined) ? declareLasting : ""
+        return run(`DO ${quoted(`BEGIN IF ${exists(name)} THEN EXECUTE 'CLOSE ${name}'; ${next} END IF; END`)}`)
+      }
       const guarded = foreignTransactionIn(sql, fiber.context) === undefined
         ? Effect.tap(Effect.catchIf(handler, isOfGuard, () => refusal(advice)), closeOwn)
         : Effect.tap(Effect.tapCause(handler, () => Effect.ignore(Effect.andThen(forget, closeForeign))), closeForeign)

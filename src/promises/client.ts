@@ -190,8 +190,8 @@ export class Client implements AsyncDisposable {
    *   that error.
    * - The `db` of `once` refuses a text with any statement that begins or ends a transaction, and ignores `release`. It
    *   also refuses a query after the handler has succeeded. Inside `join`, a `COMMIT` fails. Savepoints work in both.
-   * - When a handler of `once` fails or times out, its connection is destroyed. The handler can write nothing more,
-   *   even if it keeps running.
+   * - When a handler of `once` fails, declines a message or times out, its connection is destroyed. The handler can write
+   *   nothing more, even if it keeps running.
    */
   async createInbox<A = unknown, Db extends PooledConnection = PooledConnection>(
     options: InboxOptions<A, Db>

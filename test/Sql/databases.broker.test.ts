@@ -118,20 +118,17 @@ besidePostgres("on databases in production", ({ postgres, test }) => {
     yield* logged(log, /row security may hide rows/)
   })
 
-  test("an inbox notices that it can't delete ids, and keeps no id of a nacked message", function*(sql, url) {
-    const [topic, log] = [textTopic(), logs()]
+  test("an inbox notices that it can't delete ids", function*(sql, url) {
+    const log = logs()
     yield* sql.unsafe(SqlInbox.createTableSql())
     yield* sql`INSERT INTO pulsar_inbox (name, id, handled_at) VALUES ('n', 'old', now() - interval '8 days')`
     yield* sql`ALTER TABLE pulsar_inbox ENABLE ROW LEVEL SECURITY`
     yield* sql`CREATE POLICY r ON pulsar_inbox FOR SELECT USING (true)`
     yield* sql`CREATE POLICY i ON pulsar_inbox FOR INSERT WITH CHECK (true)`
     const inbox = yield* log.within((yield* connectAsService(url, "pulsar_inbox")).on(SqlInbox.make({ name: "n" })))
-    const consumer = yield* subscribe(topic)
-    yield* (yield* Producer.make({ topic })).send("a", { properties: { OUTBOX_ID: "1" } })
-    const error = yield* Effect.flip(
-      inbox.once((message: Message.Message<string>) => consumer.nack(message))(yield* consumer.receive)
-    )
-    assert.include(error.message, "deleted 0 of 4 rows")
+    // The inbox deletes the further rows of a message that it skips.
+    const error = yield* Effect.flip(inbox.once(() => Effect.void)(withId("old")))
+    assert.include(error.message, "deleted 0 of 2 rows")
     assert.strictEqual(yield* count("pulsar_inbox"), 1)
     yield* logged(log, /can't delete its old ids: .* row security/)
   })

@@ -17,7 +17,7 @@ import { start } from "../support/memoryClient.ts"
 import { overlappingSends } from "./overlappingSends.ts"
 import { startProcess, storm } from "./storm.ts"
 import { assertRefused, besidePostgres, drained, limitedTopic, logged, subscribe, valuesOf, withId } from "./suite.ts"
-import { count, countIds, database, ordersTopic, pulsar } from "./support.ts"
+import { count, database, ordersTopic, pulsar } from "./support.ts"
 
 besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
   describe("an outbox", () => {
@@ -378,33 +378,6 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
             [`it's \\"--\\"`, "b", 1]
           ]
         )
-      }
-    )
-
-    test(
-      "commits, and handles the message again, when a successful handler nacks it or makes a retry or a dead letter",
-      function*(sql) {
-        const [topic, dead] = [textTopic(), textTopic()]
-        const letters = yield* subscribe(dead)
-        const deadLetter = { maxRedeliverCount: 5, retryTopic: true, topic: dead.name } as const
-        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 10, deadLetter })
-        const inbox = yield* SqlInbox.make<string>({ name: "n", id: ({ value }) => value })
-        const producer = yield* Producer.make({ topic })
-        yield* Effect.andThen(sql`CREATE TABLE calls (n int)`, producer.send("a"))
-        let calls = 0
-        yield* Effect.forkScoped(
-          consumer.run(inbox.once((message) => {
-            const decisions = [
-              consumer.nack(message.messageId),
-              consumer.reconsumeLater(message, 1),
-              consumer.deadLetter(message)
-            ]
-            return Effect.andThen(sql`INSERT INTO calls VALUES (1)`, decisions[calls++] ?? Effect.void)
-          }))
-        )
-        yield* producer.sendAll(yield* valuesOf(letters, 1))
-        yield* until(countIds, (rows) => rows === 1)
-        assert.deepStrictEqual([calls, yield* count("calls")], [4, 4])
       }
     )
 

@@ -168,6 +168,28 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
       assert.deepStrictEqual([await count("effects"), await count("pulsar_inbox")], [0, 0])
     })
 
+    it("a declined message fails the commit, even if the error of join is caught", async () => {
+      const { client, count, inbox, pool, subscribe, topic } = await setUp()
+      const [consumer, { transact }] = [await subscribe(), libraries[name](pool)]
+      await (await client.createProducer({ topic })).send("a", { properties: { OUTBOX_ID: "1" } })
+      const message = await consumer.receive()
+      const decline: Work = (tx, run) =>
+        rejects(
+          inbox.join(tx, message, () => run(write).then(() => consumer.nack(message))),
+          "NotAllowedError",
+          /declined/
+        )
+      const error = await transact((tx, run) => decline(tx, run).then(() => decline(tx, run))).catch((it) =>
+        it.cause ?? it
+      )
+      assert.include(String(error), "a declined message commits nothing")
+      await transact(async (tx, run) => {
+        await run("SAVEPOINT a").then(() => decline(tx, run)).then(() => run("ROLLBACK TO a"))
+        await inbox.join(tx, withId("2"), () => run(write))
+      })
+      assert.deepStrictEqual([await count("effects"), await count(inboxIds)], [1, 1])
+    })
+
     it("five concurrent duplicates have one effect, also after failures that were caught", async () => {
       const { count, inbox, pool } = await setUp()
       const [{ transact }, message] = [libraries[name](pool), withId("1")]

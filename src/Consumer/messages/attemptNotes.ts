@@ -6,7 +6,7 @@ import type { PulsarError } from "../../PulsarError.ts"
 
 /** Why one of the client's own wrappers of a handler asks for a pause, should the call fail. */
 export type PauseNote =
-  /** An inbox has not reached its database, so it has not called the handler. */
+  /** An inbox could not record the message in its database, so it has not called the handler. */
   | { readonly _tag: "NoDatabase" }
   /** The option `retry` wants another call after this pause. */
   | { readonly _tag: "Retry"; readonly millis: number }
@@ -18,6 +18,8 @@ interface AttemptNotes {
    * further attempt would fail too, through no fault of the message. So the loop must fail itself, and not count that against the message.
    */
   refusal?: PulsarError
+  /** An inbox has failed the call to roll it back, because the handler has declined one of its messages. The others are not to blame. */
+  isRolledBack?: boolean
   /** The handler's error, for the properties of a dead letter. */
   error?: unknown
 }
@@ -38,6 +40,8 @@ export const takePauseNote = (message: object): PauseNote | undefined => {
   if (pause !== undefined) notePause([message], undefined)
   return pause
 }
+
+export const noteRollback = (messages: Iterable<object>): void => note(messages, { isRolledBack: true })
 
 export const noteRefusal = (messages: Iterable<object>, refusal: PulsarError): PulsarError => {
   note(messages, { refusal })

@@ -103,9 +103,13 @@ const requireMessages = (messages: unknown): void => {
 /**
  * Lets a handler's writes to the database happen once for each message, however often it arrives.
  *
- * While `once` or `onceAll` can't reach the database, the action `"nack"` means `"outage"`. So the messages wait without using attempts,
- * and `maxRedeliverCount` makes no dead letter of them. A connection that is lost after the handler began uses an attempt, because the
- * message may be the cause. With `join` you connect yourself, so let `onFailure` return `"outage"` if that fails.
+ * A handler that declines a message with `nack`, `reconsumeLater` or `deadLetter` commits nothing. If its group has other messages, or if
+ * you use `join`, the call then rejects with a `NotAllowedError`. `run` and `runBatches` don't pass that to `onFailure`, and handle the other
+ * messages again without using an attempt.
+ *
+ * If the inbox's own SQL fails before the handler is called, as on a database that is down or read-only, the action `"nack"` means `"outage"`.
+ * So the messages wait without using attempts, and `maxRedeliverCount` makes no dead letter of them. A failure after the handler began uses
+ * an attempt, because the message may be the cause. With `join` you connect yourself, so let `onFailure` return `"outage"` if that fails.
  */
 export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposable {
   readonly #core: Core.SqlInbox<A>
