@@ -64,7 +64,7 @@ export class ReceiveTraps {
       "delay_ignored",
       topic,
       `subscription ${subscription} gets a delayed message before its time, because the broker doesn't delay it or the clocks ` +
-        "differ. It keeps such messages while it has room, which can make the broker withhold others; check delayedDeliveryEnabled " +
+        "differ. It keeps such messages until they are due, and gets no others once they fill its memory; check delayedDeliveryEnabled " +
         `and the clocks, or set delays: "ignore"`
     )
   }

@@ -44,16 +44,48 @@ describe.each(["shared", "keyShared"] as const)("a delayed message that the brok
     same(yield* Effect.andThen(pass(61), rest(consumer)), [..."abc"])
   })
 
-  test("comes at once beyond the budget, where a failing key still holds up no other", function*({ consume, plain }) {
-    for (const value of ["a", "b", "c", "bad", "d"]) plain(value, { ...early, partitionKey: value })
+  test("waits beyond the budget too, where a failing key still holds up no other", function*({ consume, plain }) {
+    for (const value of "abcde") plain(value, { ...early, partitionKey: value })
+    for (const value of ["bad", "now"]) plain(value, { partitionKey: value })
     const consumer = yield* behind(consume({ type, maxReceiveBytes: 6000 }))
     const calls: Array<string> = []
     const handle = ({ value }: { readonly value: string }) =>
       value === "bad" ? Effect.fail(value) : Effect.succeed(calls.push(value))
     yield* fork(consumer.run(handle, { ordering: "key" }))
-    same(yield* Effect.as(pass(5), calls), ["d"])
-    same(yield* Effect.as(pass(60), calls), [..."dabc"])
+    same(yield* Effect.as(pass(5), calls), ["now"])
+    same(yield* Effect.as(pass(60), calls), ["now", ..."abcde"])
   })
+
+  test("keeps its permit beyond the budget, until that has room", function*({ consume, plain }) {
+    yield* pass(30)
+    for (const value of "abc") plain(value, early)
+    for (const value of "de") plain(value, { ...early, deliverAtTime: 30_000 })
+    plain("now")
+    const consumer = yield* behind(consume({ type, maxReceiveBytes: 6000, receiverQueueSize: 2 }))
+    same(yield* Effect.andThen(pass(55), rest(consumer)), [])
+    same(yield* Effect.andThen(pass(10), rest(consumer)), [..."abc", "now"])
+    same(yield* Effect.andThen(pass(30), rest(consumer)), [..."de"])
+  })
+
+  test("beyond the budget comes after a non-durable consumer's reconnect", function*({ broker, consume, plain }) {
+    for (const value of "abcd") plain(value, early)
+    plain("now")
+    const consumer = yield* behind(consume({ type, durable: false, maxReceiveBytes: 6000 }))
+    yield* Effect.andThen(consumer.ack(yield* consumer.receive), settle)
+    broker.dropConnections()
+    same(yield* Effect.andThen(pass(61), rest(consumer)), [..."abcd"])
+  })
+
+  for (const chunks of [{}, { maxPendingChunkBytes: 1 }]) {
+    test(`in chunks waits beyond the budget, with ${JSON.stringify(chunks)}`, function*({ chunk, consume, plain }) {
+      for (const value of "abc") plain(value, early)
+      for (const at of [0, 1, 2]) chunk("u", at, [..."xyz"], early)
+      plain("now")
+      const consumer = yield* behind(consume({ type, maxReceiveBytes: 6000, chunks }))
+      same(yield* Effect.andThen(pass(5), rest(consumer)), ["now"])
+      same(yield* Effect.andThen(pass(60), rest(consumer)), [..."abc", "xyz"])
+    })
+  }
 })
 
 describe("a delayed message on Exclusive", () => {

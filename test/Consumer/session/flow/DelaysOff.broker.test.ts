@@ -25,5 +25,17 @@ describe.skipIf("missing" in given).concurrent("where the broker's delays are of
       assert.strictEqual((yield* consumer.receive).value, "now")
       assert.strictEqual((yield* topics.stats(topic.name)).subscriptions["s"].unackedMessages, 4)
     })
+
+    test(`none of more delayed messages than the budget holds is early on ${type}`, function*({ namespaces, request }) {
+      const namespace = `public/delays-${randomUUID()}`
+      yield* namespaces.create(namespace)
+      yield* request("POST", `namespaces/${namespace}/delayedDelivery`, { active: false, tickTime: 1000 })
+      const topic = texts(`${namespace}/t`)
+      const consumer = yield* Consumer.make({ topic, subscription: "s", type, maxReceiveBytes: 35_000 })
+      const producer = yield* Producer.make({ topic })
+      yield* producer.sendAll(Array(60).fill("later"), { key: "k", deliverAfter: "1 hour" })
+      yield* producer.send("now", { key: "k" })
+      assert.strictEqual((yield* consumer.receive).value, "now")
+    })
   }
 })
