@@ -9,7 +9,7 @@ process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, ".cache/node")
 
 /** Vitest starts the largest files first. These are small and take minutes, so they would end the run alone. */
 const longFiles =
-  /(conformance|scalable)\/(pulsar|TestBroker)\.|(chaos|transactions)\.broker|\/(cli|continuity|docs|Memory|model|progress)\.(broker|test)/
+  /(conformance|scalable)\/(pulsar|TestBroker)\.|(chaos|transactions)\.broker|\/(Budgets|cli|continuity|docs|Memory|model|progress|Rescue)\.(broker|test)/
 /** The files of `unit` are the shortest, and keep all workers busy until the end. */
 const projectOrder = ["broker", "install", "unit-alone", "unit"]
 
@@ -28,7 +28,7 @@ const common = {
   setupFiles: ["test/support/assertions.ts", "test/support/properties.ts"],
   testTimeout: 60_000,
   hookTimeout: 60_000,
-  // The suite `large` has many tests that only wait.
+  // The suite `stalls` has many tests that only wait.
   maxConcurrency: Number(process.env["TESTS_AT_ONCE"] ?? 4),
   // One more than the cores of CI: some files mostly wait.
   maxWorkers: 3
@@ -60,7 +60,7 @@ const nightly: Readonly<Record<string, TestUserConfig>> = {
   }
 }
 
-/** Each tier of test files has the mode of its name. Without a mode, Vitest runs all tiers. */
+/** Each tier of test files has the mode of its name. In any other mode, Vitest finds all tiers. */
 export default defineConfig(({ mode }) => {
   if (Object.hasOwn(nightly, mode)) return { test: nightly[mode] }
   const files = filesOf(tiers.find((tier) => tier === mode) ?? "all")
@@ -77,7 +77,7 @@ export default defineConfig(({ mode }) => {
             ...common,
             name: "broker",
             include: files.broker,
-            execArgv: [...common.execArgv, ...(mode === "slow" || mode === "costly" ? fewerCollections : [])],
+            execArgv: [...common.execArgv, ...(["slow", "costly", "change"].includes(mode) ? fewerCollections : [])],
             isolate: false,
             globalSetup,
             testTimeout: 120_000,

@@ -6,7 +6,7 @@ updates:
       interval: weekly
     versioning-strategy: increase-if-necessary
     groups:
-      # The lock file keeps the newest Effect of the peer range. `npm run verify -- oldest-effect` tests the oldest.
+      # The lock file keeps the newest Effect of the peer range. `npm run verify -- versions` tests the oldest.
       effect:
         patterns: [effect, "@effect/*"]
       development:

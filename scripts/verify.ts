@@ -1,98 +1,114 @@
 /**
- * Runs suites one after the other, and ends with a line for each:
+ * Checks a change, or runs suites, and ends with a line for each step or suite. `usage` has the arguments.
  *
- *     npm run verify -- [--release] [--nightly] [--list] [SUITE]...
- *     npm run verify -- SUITE -- ARGUMENT...
- *
- * Without a choice it runs the release check. `--list` only prints the chosen names. The output of each suite stays in
- * .cache/verify. Exit code 1 unless each chosen suite has passed.
+ * Without a choice it runs the release check. `--list` only prints the choice. Each output stays in .cache/verify. Exit code 1
+ * unless all have passed.
  */
-import { spawn, spawnSync } from "node:child_process"
-import { once } from "node:events"
-import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
+import { randomInt } from "node:crypto"
 import { parseArgs } from "node:util"
-import { countTests } from "./verify/countTests.ts"
-import { nightlySuites, rareSuites, releaseSuites, suites } from "./verify/suites.ts"
+import { changedFiles, defaultBase, stepsFor } from "./verify/change.ts"
+import { minutesSince, run } from "./verify/run.ts"
+import { nightlySuites, releaseSuites, suites } from "./verify/suites.ts"
+import { onTwoCores, type Tasks } from "./verify/task.ts"
+
+const usage = `Usage: npm run verify -- --change [--since COMMIT] [--seed N] [--list] [STEP]...
+       npm run verify -- [--release] [--nightly] [--list] [SUITE]...
+       npm run verify -- SUITE -- ARGUMENT...
+The release check has ${Object.keys(releaseSuites).join(", ")}.
+The nightly suites are ${Object.keys(nightlySuites).join(", ")}.`
 
 const stop = (why: string): never => {
-  console.error([
-    why,
-    "Usage: npm run verify -- [--release] [--nightly] [--list] [SUITE]...",
-    "       npm run verify -- SUITE -- ARGUMENT...",
-    `The release check has ${Object.keys(releaseSuites).join(", ")}.`,
-    `The nightly suites are ${Object.keys(nightlySuites).join(", ")}.`,
-    `The suites ${Object.keys(rareSuites).join(" and ")} run only by name.`
-  ].join("\n"))
+  console.error(`${why}\n${usage}`)
   process.exit(1)
 }
 
-const describeCode = (): string => {
-  const git = (...args: ReadonlyArray<string>) => spawnSync("git", args, { encoding: "utf8" }).stdout?.trim()
-  const commit = git("rev-parse", "--short", "HEAD") || "an unknown commit"
-  return git("status", "--porcelain") ? `${commit} with uncommitted changes` : commit
-}
-
-const run = async (name: string, suiteArguments: ReadonlyArray<string>) => {
-  const { command: [program, ...args], env } = suites[name]
-  const log = `.cache/verify/${name}.log`
-  const failureLog = `.cache/verify/${name}.failed.log`
-  mkdirSync(".cache/verify", { recursive: true })
-  writeFileSync(log, "")
-  // Each suite starts its own servers. With CI set, a missing tool is a failure.
-  const inherited = Object.fromEntries(Object.entries(process.env).filter(([key]) => !key.startsWith("PULSAR_")))
-  const began = Date.now()
-  const codeAtStart = describeCode()
-  const child = spawn(program, [...args, ...suiteArguments], {
-    env: { ...inherited, CI: "true", NO_COLOR: "1", ...env },
-    stdio: ["ignore", "pipe", "pipe"]
-  })
-  for (const output of [child.stdout, child.stderr]) {
-    output.on("data", (bytes) => appendFileSync(log, bytes)).pipe(process.stdout)
-  }
-  const [status] = await once(child, "close")
-  const hasPassed = status === 0
-  const code = [...new Set([codeAtStart, describeCode()])].join(" and then ")
-  const summary = [
-    `${[name, ...suiteArguments].join(" ")}: ${hasPassed ? "passed" : "FAILED"} at ${code}`,
-    `${Math.ceil((Date.now() - began) / 60_000)} min`,
-    countTests(readFileSync(log, "utf8")),
-    // A pass doesn't explain an earlier failure.
-    hasPassed && existsSync(failureLog) ? `an earlier failure is in ${failureLog}` : ""
-  ].filter((part) => part !== "").join("; ")
-  appendFileSync(log, `\n${summary}\n`)
-  if (!hasPassed) copyFileSync(log, failureLog)
-  return { hasPassed, summary }
-}
-
-const readArguments = (args: Array<string>) => {
+const orStop = <A>(attempt: () => A): A => {
   try {
-    return parseArgs({
-      args,
-      allowPositionals: true,
-      options: { release: { type: "boolean" }, nightly: { type: "boolean" }, list: { type: "boolean" } }
-    })
+    return attempt()
   } catch (error) {
-    return stop((error as Error).message)
+    return stop((error as Error).message.trim())
   }
 }
 
 const given = process.argv.slice(2)
 const end = given.includes("--") ? given.indexOf("--") : given.length
-const suiteArguments = given.slice(end + 1)
-const { positionals: named, values } = readArguments(given.slice(0, end))
-for (const name of named) if (!Object.hasOwn(suites, name)) stop(`There is no suite ${name}.`)
-const chosen = new Set([
-  ...(values.release || (!values.nightly && named.length === 0) ? Object.keys(releaseSuites) : []),
-  ...(values.nightly ? Object.keys(nightlySuites) : []),
-  ...named
-])
-if (suiteArguments.length > 0 && chosen.size > 1) stop("Name one suite for the arguments after --.")
+const passedOn = given.slice(end + 1)
+const { positionals: named, values } = orStop(() =>
+  parseArgs({
+    args: given.slice(0, end),
+    allowPositionals: true,
+    options: {
+      change: { type: "boolean" },
+      since: { type: "string" },
+      seed: { type: "string" },
+      release: { type: "boolean" },
+      nightly: { type: "boolean" },
+      list: { type: "boolean" }
+    }
+  })
+)
 
-if (values.list) {
-  console.log(JSON.stringify([...chosen]))
-} else {
-  const results = []
-  for (const name of chosen) results.push(await run(name, suiteArguments))
+const pick = (tasks: Tasks, names: ReadonlyArray<string>): Tasks =>
+  Object.fromEntries(names.map((name) => [name, tasks[name]]))
+
+/** Arguments after `--` go to the task's first command, which then runs alone. */
+const withArguments = (tasks: Tasks): Tasks => {
+  if (passedOn.length === 0) return tasks
+  const [[name, task], ...others] = Object.entries(tasks)
+  if (others.length > 0) stop("Name one suite or step for the arguments after --.")
+  const commands = task.commands.slice(0, 1).map((first) => ({ ...first, words: [...first.words, ...passedOn] }))
+  return { [name]: { ...task, commands } }
+}
+
+const runAll = async (chosen: Tasks, logPrefix = "") => {
+  const tasks = withArguments(chosen)
+  const began = performance.now()
+  const results = await onTwoCores(tasks, (name) =>
+    run(tasks[name], {
+      title: [name, ...passedOn].join(" "),
+      logs: `.cache/verify/${logPrefix}${name}`,
+      hasNeighbour: tasks[name].cores === 1 && Object.keys(tasks).length > 1
+    }))
+  console.log(`\nAfter ${minutesSince(began)}:`)
   for (const { summary } of results) console.log(summary)
   process.exitCode = results.every(({ hasPassed }) => hasPassed) ? 0 : 1
 }
+
+const checkChange = async () => {
+  if (values.release || values.nightly) stop("--change runs steps, and no suites.")
+  // The long suites play the seeds below 10,000.
+  const { seed = `${randomInt(10_000, 1e9)}`, since = defaultBase() } = values
+  if (!/^\d{1,9}$/.test(seed)) stop(`The seed ${seed} is not a whole number of up to nine digits.`)
+  const changed = orStop(() => changedFiles(since))
+  const all = stepsFor(changed, Number(seed))
+  for (const name of named) {
+    if (!Object.hasOwn(all, name)) stop(`There is no step ${name}. The steps are ${Object.keys(all).join(", ")}.`)
+  }
+  const steps = named.length === 0 ? all : pick(all, named)
+  console.log(`Files that have changed since ${since}: ${changed.length}. The fresh seeds begin at ${seed}.`)
+  if (values.list) {
+    for (const [name, { commands }] of Object.entries(steps)) {
+      const words = commands.flatMap((
+        { env = {}, words }
+      ) => [...Object.entries(env).map((it) => it.join("=")), ...words])
+      console.log(`${name}: ${words.join(" ") || "nothing to run"}`)
+    }
+    return
+  }
+  await runAll(steps, "change-")
+  console.log(`To repeat a step: npm run verify -- --change --since ${since} --seed ${seed} STEP`)
+}
+
+const runSuites = async () => {
+  if (values.since !== undefined || values.seed !== undefined) stop("--since and --seed belong to --change.")
+  for (const name of named) if (!Object.hasOwn(suites, name)) stop(`There is no suite ${name}.`)
+  const chosen = pick(suites, [
+    ...(values.release || (!values.nightly && named.length === 0) ? Object.keys(releaseSuites) : []),
+    ...(values.nightly ? Object.keys(nightlySuites) : []),
+    ...named
+  ])
+  if (values.list) console.log(JSON.stringify(Object.keys(chosen)))
+  else await runAll(chosen)
+}
+
+await (values.change ? checkChange() : runSuites())

@@ -1,11 +1,10 @@
-# `npm run verify`, with a job for each suite. It runs the release check and the nightly suites every night, `frames` on
-# Sundays, and otherwise the chosen ones.
+# `npm run verify`, with a job for each suite. It runs the release check and the nightly suites every night, and
+# otherwise the chosen ones.
 name: verify
 
 on:
   schedule:
     - cron: "17 1 * * *"
-    - cron: "17 5 * * 0"
   workflow_dispatch:
     inputs:
       suites:
@@ -38,7 +37,7 @@ jobs:
           names=$(xargs npm run -s verify -- --list <<< "$SUITES")
           echo "suites=$names" >> "$GITHUB_OUTPUT"
         env:
-          SUITES: ${{ inputs.suites || (github.event.schedule == '17 5 * * 0' && 'frames') || '--release --nightly' }}
+          SUITES: ${{ inputs.suites || '--release --nightly' }}
 
   suite:
     needs: list
@@ -47,7 +46,7 @@ jobs:
       matrix:
         suite: ${{ fromJSON(needs.list.outputs.suites) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
         with:

@@ -1,7 +1,7 @@
 /**
  * Follows the manual's rolling switch with the real Node addon on a real broker, and checks the tables of its names:
  *
- *     npm run verify -- addon
+ *     npx node scripts/soak/addon.ts
  *
  * It uses the broker that PULSAR_URL and PULSAR_ADMIN_URL name, or starts one. `bench/README.md` says what the addon needs.
  *

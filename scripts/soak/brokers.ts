@@ -1,6 +1,6 @@
 /**
- * Runs the conformance suite on real brokers of each supported version, one after the other, and then once more on
- * 4.0.8 through an `http://` service URL. With `--version` or `--http`, it makes only the runs that they name:
+ * Runs the conformance suite on real brokers of each supported version, one after the other. The other suites have run it on 4.0.8, so
+ * here that version gets an `http://` service URL. With `--version` or `--http`, it makes only the runs that they name:
  *
  *     npm run verify -- brokers -- [--version 2.10.5|3.0.7|4.0.8|4.2.4|5.0.2]... [--http] [-t PATTERN]
  *
@@ -21,8 +21,10 @@ const { values } = parseArgs({
 })
 
 const versions = values.version?.map(parseVersion) ?? (values.http ? [pulsarVersion] : pulsarVersions)
-const runs = versions.map((version) => ({ version, isHttp: values.http }))
-if (values.version === undefined && !values.http) runs.push({ version: pulsarVersion, isHttp: true })
+const runs = versions.map((version) => ({
+  version,
+  isHttp: values.http || (values.version === undefined && version === pulsarVersion)
+}))
 
 const results: Array<string> = []
 for (const { isHttp, version } of runs) {

@@ -1,12 +1,12 @@
 /**
- * A chaos run against a Pulsar of its own: `npm run verify -- chaos -- [--minutes 10] [--seed N] [--every MILLIS]
+ * A chaos run against a Pulsar of its own: `npm run verify -- chaos -- [--minutes 3] [--seed N] [--every MILLIS]
  * [--kill-every MILLIS] [--cut-every MILLIS] [--damage] [--schedule] [--broker-log FILE] [--only TEXT] [--copies N]
- * [--trace FILE]`. Exit code 1 when it found a fault. `--schedule` only prints the faults of the seed. `--only` takes
+ * [--drain 30] [--trace FILE]`. Exit code 1 when it found a fault. `--schedule` only prints the faults of the seed. `--only` takes
  * the topics with this in their name, `--copies` so many of each, and `--trace` writes down what happens to each
  * message.
  *
- * Connections are reset, delayed and stalled, and the broker is frozen and killed. Every message must be accounted for 30 seconds after the
- * last fault, which needs two idle cores.
+ * Connections are reset, delayed and stalled, and the broker is frozen and killed. Every message must be accounted for `--drain` seconds
+ * after the last fault. The default needs two idle cores.
  */
 import { parseArgs } from "node:util"
 import { format, runChaos } from "../../test/chaos/run.ts"
@@ -14,11 +14,12 @@ import * as Schedule from "../../test/chaos/Schedule.ts"
 
 const { values } = parseArgs({
   options: {
-    "minutes": { type: "string", default: "10" },
+    "minutes": { type: "string", default: "3" },
     "seed": { type: "string" },
     "every": { type: "string", default: "1000" },
     "kill-every": { type: "string", default: "60000" },
     "cut-every": { type: "string", default: "60000" },
+    "drain": { type: "string", default: "30" },
     "damage": { type: "boolean", default: false },
     "broker-log": { type: "string" },
     "only": { type: "string" },
@@ -51,6 +52,7 @@ if (values.schedule) {
   console.log(`chaos for ${values.minutes} minutes, --seed ${seed}`)
   const report = await runChaos({
     ...options,
+    drainMillis: positive("drain", values.drain) * 1000,
     only: values.only,
     copies: positive("copies", values.copies),
     traceFile: values.trace,

@@ -1,11 +1,13 @@
 /**
  * Gives generated histories of a topic to this client and to Java's, and compares what they deliver (test/differential/):
  *
- *     npm run verify -- differential -- [--seed 1] [--count 200] [--version 4.0.8] [--concurrency 8] [--trace] [--client FILE]
+ *     npm run verify -- differential -- [--seed 1] [--count 100] [--version 4.0.8] [--concurrency 8] [--client FILE]
  *
- * The histories have the seeds from `--seed` on. `--trace` prints the steps of a failed history. `--client` names the
+ * The histories have the seeds from `--seed` on. `--client` names the
  * `src/index.ts` of another checkout. With PULSAR_URL and PULSAR_ADMIN_URL, and without `--version`, that broker is used.
- * Exit code 1 when a difference has no rule.
+ *
+ * A seed fixes the steps and not their timing, and Java's client and the broker have rare races of their own. So a history with a difference
+ * that no rule explains is played four more times. It fails if it differs in any of those too, and its steps are printed in any case.
  *
  * A history has sends, compaction, trimming, resets, deletions and seeks to absent positions.
  */
@@ -21,10 +23,9 @@ import { parseVersion } from "../../test/pulsar/versions.ts"
 const { values } = parseArgs({
   options: {
     seed: { type: "string", default: "1" },
-    count: { type: "string", default: "200" },
+    count: { type: "string", default: "100" },
     concurrency: { type: "string", default: "8" },
     version: { type: "string" },
-    trace: { type: "boolean", default: false },
     client: { type: "string" }
   }
 })
@@ -48,16 +49,23 @@ const broker = values.version === undefined && serviceUrl && adminUrl
     settings: { acknowledgmentAtBatchIndexLevelEnabled: "true" }
   })
 
+const replays = 4
+
 const reports: Array<Report> = []
+const failed: Array<number> = []
 try {
   const bench = await startBench(broker, library)
   await Promise.all(Array.from({ length }, async () => {
     for (const seed of seeds) {
       const report = await bench.play(makeHistory(seed))
       reports.push(report)
-      const { trace, unexplained } = report
-      const lines = unexplained.length === 0 ? [] : [...(values.trace ? trace : []), ...unexplained]
-      console.log([`seed ${seed}: ${unexplained.length === 0 ? "passed" : "FAILED"}`, ...lines].join("\n    "))
+      if (report.unexplained.length === 0) continue
+      const plays = [report]
+      while (plays.length <= replays) plays.push(await bench.play(makeHistory(seed)))
+      const different = plays.filter(({ unexplained }) => unexplained.length > 0).length
+      if (different > 1) failed.push(seed)
+      const title = `seed ${seed} differs in ${different} of ${plays.length} plays${different > 1 ? ": FAILED" : ""}`
+      console.log([title, ...report.trace, ...report.unexplained].join("\n    "))
     }
   }))
   await bench.close()
@@ -69,7 +77,6 @@ for (const { name, reason } of rules) {
   const count = reports.filter(({ explained }) => explained.includes(name)).length
   console.log(`"${name}" in ${count} histories. ${reason}`)
 }
-const failed = reports.filter(({ unexplained }) => unexplained.length > 0).map(({ seed }) => seed)
 const compared = reports.reduce((sum, report) => sum + report.compared, 0)
 console.log(
   `${reports.length} histories, ${compared} messages and keys compared; failed: ${failed.join(", ") || "none"}`

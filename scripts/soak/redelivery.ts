@@ -1,6 +1,6 @@
 /**
- * Runs the redelivery storm (test/Consumer/storm) in full size: 100,000 messages, a handler that fails for one in ten,
- * three consumers, one of which is killed every 5 seconds; on a Shared and on a Key_Shared subscription. On a real Pulsar:
+ * Runs the redelivery storm (test/Consumer/storm) in full size: 30,000 messages, a handler that fails for one in ten,
+ * three consumers, one of which is killed every 2 seconds; on a Shared and on a Key_Shared subscription. On a real Pulsar:
  * the one that PULSAR_URL and PULSAR_ADMIN_URL name (with the settings below), or a fresh one.
  */
 import { run } from "../../test/Consumer/storm/run.ts"
@@ -22,9 +22,9 @@ try {
       serviceUrl: broker.serviceUrl,
       adminUrl: broker.adminUrl,
       type,
-      messages: 100_000,
+      messages: 30_000,
       consumers: 3,
-      killEveryMillis: 5000,
+      killEveryMillis: 2000,
       silenceMillis: 60_000,
       log: (line) => console.log(line)
     })

@@ -13,6 +13,8 @@
  * - `narrow` sends and receives at 250 KB/s. All must arrive with the default limits.
  * - `backlog` receives 100 and 1,000 claims of 20 MB. Without garbage, the peak of the heap and buffers must be the same, within 5 MB.
  *
+ * `backlog` moves 40 GB, and is a measurement that runs only by name.
+ *
  * It uses the broker of PULSAR_URL and PULSAR_ADMIN_URL, or starts one.
  *
  * For the faults, a proxy loses, cuts, stalls or garbles each answer in turn. A warning must name every leftover.
@@ -108,7 +110,7 @@ const runs: Readonly<Record<string, Run>> = {
   narrow: distant("narrow"),
   backlog: distant("backlog")
 }
-const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(runs)
+const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(runs).filter((name) => name !== "backlog")
 for (const name of chosen) assert.ok(Object.hasOwn(runs, name), `${name} is not one of ${Object.keys(runs).join(", ")}`)
 
 const broker = process.env["PULSAR_URL"] ? undefined : await startBroker()

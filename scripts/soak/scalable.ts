@@ -1,5 +1,5 @@
 /**
- * Runs the tests of scalable topics with the slow ones: those that wait for a real broker's timers, and those with the Java v5 client.
+ * Runs the tests of scalable topics on Pulsar with the slow ones: those that wait for a real broker's timers, and those with the Java v5 client.
  * It starts Pulsar 5.0.2, unless PULSAR_5_URL and PULSAR_5_ADMIN_URL name one. Further arguments go to Vitest:
  *
  *     npm run verify -- scalable -- [-t PATTERN]
@@ -18,7 +18,7 @@ const { adminUrl, serviceUrl } = own ?? { serviceUrl: PULSAR_5_URL, adminUrl: PU
 
 const vitest = spawn(
   process.execPath,
-  ["node_modules/vitest/vitest.mjs", "run", "test/scalable", "--reporter=verbose", ...process.argv.slice(2)],
+  ["node_modules/vitest/vitest.mjs", "run", "test/scalable/pulsar", "--reporter=verbose", ...process.argv.slice(2)],
   {
     stdio: "inherit",
     // With PULSAR_URL set, the run starts no second broker for classic topics.

@@ -2,7 +2,7 @@
  * Sends a large file as one message (`sendStream`) and receives it into a file (`assembly: "stream"`), in a process each,
  * and says how much memory these took at most:
  *
- *     npm run verify -- streams [-- --mib N]
+ *     npx node scripts/soak/streams.ts [--mib N]
  *
  * Once as it is, and once with an ordering key and a schema version: bytes in each chunk's metadata. On the Pulsar that
  * PULSAR_URL names, or a fresh one. Fails when the files differ, a process fails, or takes more than 150 MiB.

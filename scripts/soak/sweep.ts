@@ -3,6 +3,9 @@
  *
  *     npm run verify -- sweep -- [PROGRAM [FRAME FAULT]] [--release COMMIT]
  *
+ * A fault is a pause of up to 40 seconds, a cut or an error. Each program must give its undisturbed result or a typed error, and no pause
+ * up to 6 seconds may give an error.
+ *
  * With a frame and a fault it replays one run, and prints its frames and warnings. With `--release` it tests a released client.
  */
 import { join } from "node:path"

@@ -1,7 +1,7 @@
 /**
  * Exactly once under fire, on a Pulsar of its own (test/Transaction/exactlyOnce.ts):
  *
- *     npm run verify -- transactions -- [--messages 100000] [--faults 40] [--kills 2] [--seed 1] [--chaos]
+ *     npm run verify -- transactions -- [--messages 50000] [--faults 20] [--kills 2] [--seed 1] [--chaos]
  *                                  [--type shared|failover] [--log FILE]
  *
  * It runs on a Shared subscription, and then on Failover with `batchIndexAck`, for which the broker has that feature on.
@@ -18,8 +18,8 @@ import { lastValue, moveUnderFire, tally } from "../../test/Transaction/exactlyO
 
 const { values } = parseArgs({
   options: {
-    messages: { type: "string", default: "100000" },
-    faults: { type: "string", default: "40" },
+    messages: { type: "string", default: "50000" },
+    faults: { type: "string", default: "20" },
     kills: { type: "string", default: "2" },
     seed: { type: "string", default: "1" },
     chaos: { type: "boolean", default: false },

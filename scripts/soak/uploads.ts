@@ -2,7 +2,7 @@
  * Installs examples/file-drop.ts outside the checkout, and sends it 200 uploads of about 2 GB, 30 at a time. A tenth are slow, a tenth
  * are cancelled, a tenth have no length, and three are poison. The server and one of three workers are killed inside a large file.
  *
- *     npm run verify -- uploads
+ *     npx node scripts/soak/uploads.ts
  *
  * On the standalone Pulsar that PULSAR_URL and PULSAR_ADMIN_URL name, or a fresh one. It needs Linux, for the peak memory of the processes, whose
  * logs stay in .cache/uploads.

@@ -9,6 +9,8 @@ type Words = ReadonlyArray<string>
 const root = join(import.meta.dirname, "../..")
 const manifestOf = (folder: string) => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))
 export const manifest = manifestOf(root)
+export const versionInstalled = (name: string, folder = root): string =>
+  manifestOf(join(folder, "node_modules", name)).version
 
 export const makeClone = () => {
   const cwd = mkdtempSync(join(tmpdir(), "effect-pulsar-versions-"))
@@ -28,11 +30,11 @@ export const makeClone = () => {
     install: (packages: Words): void => {
       npm("install", "--save-dev", "--save-exact", "--force", ...packages)
       const node = npm("exec", "--", "node", "--version").trim()
-      console.log(`Node ${node}, Effect ${manifestOf(join(cwd, "node_modules/effect")).version}`)
+      console.log(`Node ${node}, Effect ${versionInstalled("effect", cwd)}`)
     },
     /** Runs a script of `package.json`. A failure sets the exit code, and the suite goes on. */
-    run: (script: string, args: Words, env = process.env): void => {
-      const { status } = spawnSync("npm", ["run", "-s", script, "--", ...args], { cwd, env, stdio: "inherit" })
+    run: (script: string, args: Words): void => {
+      const { status } = spawnSync("npm", ["run", "-s", script, "--", ...args], { cwd, stdio: "inherit" })
       if (status !== 0) process.exitCode = 1
     }
   }

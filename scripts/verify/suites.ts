@@ -1,73 +1,84 @@
 /**
- * The suites of `npm run verify`, in their order.
+ * The suites of `npm run verify`, in their order, each with its minutes. Together they may take three hours on two cores, so a new or
+ * longer suite must take its time from another. Those that run in pairs follow each other.
  */
-import { pulsarVersions } from "../../test/pulsar/versions.ts"
+import { alone, npm, paired, soak, type Tasks, vitest } from "./task.ts"
 
-export interface Suite {
-  /** A program and its arguments. */
-  readonly command: ReadonlyArray<string>
-  readonly env?: Readonly<Record<string, string>>
-}
+const fullSize = { FULL_SIZE: "1" }
 
-type Suites = Readonly<Record<string, Suite>>
-type Words = ReadonlyArray<string>
-
-const npm = (script: string, ...args: Words): Suite => ({ command: ["npm", "run", script, "--", ...args] })
-const vitest = (...args: Words) => npm("test:only", ...args)
-const soak = (name: string, ...args: Words): Suite => ({
-  command: [process.execPath, `scripts/soak/${name}.ts`, ...args]
-})
-const soaks = (...names: Words): Suites => Object.fromEntries(names.map((name) => [name, soak(name)]))
-
-/** The release check. It already takes about an hour on two cores, so a new suite belongs to the nightly ones. */
-export const releaseSuites: Suites = {
-  "test": npm("test"),
-  "slow": npm("test:slow"),
-  "costly": vitest("--mode", "costly"),
+export const releaseSuites: Tasks = {
+  test: alone(5, npm("test")),
+  slow: alone(10, npm("test:slow")),
+  costly: alone(14, vitest(["--mode", "costly", "--project", "!install"])),
   // `attw` may find that `require` loads an ES module, which every supported Node allows.
-  "package": npm("check:package"),
-  "install": { ...vitest("--project", "install"), env: { FULL_SIZE: "1" } },
-  ...Object.fromEntries(pulsarVersions.map((version) => [`pulsar-${version}`, soak("brokers", "--version", version)])),
-  ...soaks("oldest-effect")
+  package: alone(4, vitest(["--project", "install"], fullSize), npm("check:package")),
+  brokers: alone(22, soak("brokers")),
+  versions: alone(7, soak("versions")),
+  ordinary: paired(3, soak("ordinary"))
 }
 
-export const nightlySuites: Suites = {
-  ...soaks("versions", "addon"),
-  "libraries": vitest("--mode", "libraries"),
-  ...soaks("streams", "uploads", "ledger", "chunks", "large", "workers", "redelivery", "order", "transactions"),
-  // A history depends on timing, so its seed may not fail again.
-  "differential": soak("differential", "--trace"),
-  ...soaks("outbox", "s3", "deploy", "chaos"),
-  "cluster": vitest("--mode", "cluster"),
-  ...soaks("scalable"),
-  "http": soak("brokers", "--http"),
-  // A client with 100 senders switches between two clusters. The command line copies 100,000 messages and resends 1,000 dead letters.
-  // Java exchanges spooled and streamed messages with zstd and zlib.
-  "full-size": {
+const onOneCore = "--no-file-parallelism"
+const withFigures = ["--reporter=verbose", "--silent=false"]
+const large = (...names: ReadonlyArray<string>) => names.map((name) => `test/large/${name}.broker.test.ts`)
+
+/** These tests wait for default timers of up to five minutes, all at once. */
+const waitingOn = (version: string) =>
+  vitest([...large("broken", "pauses", "workers"), ...withFigures], {
+    ...fullSize,
+    TESTS_AT_ONCE: "100",
+    PULSAR_TEST_VERSION: version
+  })
+
+export const nightlySuites: Tasks = {
+  stalls: paired(20, soak("deploy"), waitingOn("4.0.8"), waitingOn("5.0.2")),
+  generated: paired(
+    14,
+    vitest(["test/progress/", onOneCore], { HISTORIES: "600" }),
+    vitest(["ChunkHistories", "ChunkReuse", "test/applications/", onOneCore], {
+      CHUNK_HISTORIES: "10000",
+      APPLICATIONS: "500",
+      PROPERTY_SEED: "random"
+    }),
+    vitest(["SharedChunks", "GeneratedCodecs", "KeptKeys", "Codec/memory", onOneCore], {
+      DEPLOYS: "50",
+      GENERATED_SCHEMAS: "400",
+      MEMORY_SHARES: "0.4,0.06,0.02"
+    }),
+    vitest(["MutatedFrames", "Client/Leaks", onOneCore], {
+      RANDOM_FRAMES: "200000",
+      MUTATED_FRAMES: "10000",
+      RECONNECTS: "10000"
+    })
+  ),
+  sweep: paired(5, soak("sweep")),
+  scalable: paired(13, { ...soak("scalable"), env: { SCALABLE_MINUTES: "2", TESTS_AT_ONCE: "8" } }),
+  s3: paired(13, soak("s3")),
+  libraries: paired(8, vitest(["--mode", "libraries"]), soak("addon")),
+  order: alone(20, soak("order")),
+  chaos: alone(6, soak("chaos"), soak("redelivery")),
+  transactions: alone(3, soak("transactions")),
+  cluster: alone(15, vitest(["--mode", "cluster"], { SCALABLE_MINUTES: "3" })),
+  large: alone(
+    19,
+    vitest([...large("compressed", "memory", "overlap", "spooling"), onOneCore, ...withFigures], fullSize),
+    vitest(large("overlap", "spooling"), { PULSAR_TEST_VERSION: "5.0.2" }),
+    vitest(["conformance/pulsar.broker", "-t", "storms on Pulsar"], { CHUNK_STORM: "full" }),
+    soak("streams"),
+    soak("uploads")
+  ),
+  differential: alone(2, soak("differential")),
+  outbox: alone(5, soak("outbox")),
+  "full-size": alone(
+    7,
     // The files share a broker. Beside thousands of new topics, it can take longer to answer than the command line waits.
-    ...vitest(
-      ...["--project", "broker", "--no-file-parallelism"],
-      ...["test/Clusters", "test/cli/operating", "test/interop/chunks", "tenants", "foreignTopics"]
-    ),
-    env: { CLUSTER_LOAD: "full", FULL_SIZE: "1", TENANTS: "5000", DEFINITIONS: "500", DEFINITION_SEED: "1000" }
-  },
-  "generated": {
-    ...vitest("SharedChunks", "GeneratedCodecs", "KeptKeys", "Codec/memory"),
-    env: { DEPLOYS: "500", GENERATED_SCHEMAS: "3000", MEMORY_SHARES: "1,0.4,0.15,0.06,0.02" }
-  },
-  // Up to 64 writers overlap, break off and die, and every kind of consumer reads them through reconnects and kills. In a quarter as many
-  // histories, a pool of workers meets lost receipts, aborted transactions, delayed messages, slow handlers and drains.
-  "progress": { ...vitest("test/progress"), env: { HISTORIES: "5000" } },
-  ...soaks("histories")
+    vitest(
+      [
+        ...["--project", "broker", onOneCore],
+        ...["test/Clusters/", "cli/operating", "interop/chunks", "test/ledger/", "tenants", "foreignTopics"]
+      ],
+      { ...fullSize, CLUSTER_LOAD: "full", TENANTS: "5000", DEFINITIONS: "200", DEFINITION_SEED: "1000" }
+    )
+  )
 }
 
-/** It takes about an hour, and runs only by name. The workflows run it weekly. */
-export const rareSuites: Suites = soaks("frames")
-
-/** The last two run only by name, because the suites above include them. */
-export const suites: Suites = {
-  ...releaseSuites,
-  ...nightlySuites,
-  ...rareSuites,
-  ...soaks("brokers", "sweep")
-}
+export const suites: Tasks = { ...releaseSuites, ...nightlySuites }

@@ -2,7 +2,7 @@
  * Random event sequences for the chunk reducer. Several producers send interleaved messages in several attempts, with
  * lost, duplicate, redelivered and invalid chunks, between sweeps and new epochs.
  *
- * The normal suite runs a few thousand. `npm run verify -- histories` runs 100,000 of each, set by `CHUNK_HISTORIES`.
+ * The normal suite runs a few thousand. `npm run verify -- generated` runs 10,000 of each, set by `CHUNK_HISTORIES`.
  */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"

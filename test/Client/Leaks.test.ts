@@ -53,7 +53,7 @@ const nothing = {
   brokerConsumers: 0
 }
 
-/** The number of reconnects. `npm run verify -- frames` runs 10,000, and also measures the heap. */
+/** The number of reconnects. `npm run verify -- generated` runs 10,000, and also measures the heap. */
 const cycles = Number(process.env["RECONNECTS"] ?? 300)
 /** The number of reconnects after which caches are full and functions are compiled. */
 const warm = 2000

@@ -1,4 +1,4 @@
-/** A small run of the redelivery storm. `npm run verify -- redelivery` runs the full size. */
+/** A small run of the redelivery storm. `npm run verify -- chaos` runs the full size. */
 import { assert, describe, it } from "@effect/vitest"
 import { inject } from "vitest"
 import { run } from "./storm/run.ts"

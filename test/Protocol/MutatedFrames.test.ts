@@ -120,7 +120,7 @@ const patiently = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
     return yield* Fiber.join(fiber)
   })
 
-/** The numbers of frames on live connections, and for the parser alone. `npm run verify -- frames` runs a million of each kind. */
+/** The numbers of frames on live connections, and for the parser alone. `npm run verify -- generated` runs more. */
 const live = Number(process.env["MUTATED_FRAMES"] ?? 2000)
 const alone = Number(process.env["RANDOM_FRAMES"] ?? 20_000)
 /** The frames name a client's first producer, consumer and requests. So more frames take more clients, each with its seed. */

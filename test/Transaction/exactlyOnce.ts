@@ -3,6 +3,9 @@
  *
  * Handlers fail, workers are interrupted, and faults come, all by one seed. The faults are spread over the progress and not
  * over the time, so a fast machine meets all of them, too.
+ *
+ * A fault also waits for a commit that was begun after the fault before it. Pulsar 4.0.8 can hang for ever if a topic is unloaded
+ * again while it loads its transactions (docs/broker-issues.md).
  */
 import { Effect, FiberSet, Metric, References, Schedule as Repeat } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic, Transaction } from "../../src/index.ts"
@@ -72,6 +75,8 @@ const run = Effect.fnUntraced(function*(target: Target, options: Options) {
   const reported: Array<string> = []
   /** Workers slow down when they are ahead of the faults. */
   let allowed = 0
+  let faultsSoFar = 0
+  let hasRecovered = true
   const worker = Effect.gen(function*() {
     const consumer = yield* Consumer.make({
       topic: input,
@@ -83,10 +88,14 @@ const run = Effect.fnUntraced(function*(target: Target, options: Options) {
     const producer = yield* Producer.make({ topic: output })
     const loop = consumer.runTransactions(
       Effect.fnUntraced(function*(messages) {
+        const faultsBefore = faultsSoFar
         yield* producer.sendAll(messages.map(({ value }) => value))
         if (moved > allowed) yield* Effect.sleep(random() * 1000)
         if (random() < 0.05) return yield* random() < 0.5 ? Effect.fail("by chance") : Effect.die("by chance")
-        yield* Transaction.afterCommit(Effect.sync(() => moved = reported.push(...messages.map(({ value }) => value))))
+        yield* Transaction.afterCommit(Effect.sync(() => {
+          moved = reported.push(...messages.map(({ value }) => value))
+          hasRecovered ||= faultsBefore === faultsSoFar
+        }))
       }),
       { maxMessages: isShared ? 100 : 70, concurrency: isShared ? 2 : 1, timeout: "10 seconds" }
     )
@@ -113,7 +122,7 @@ const run = Effect.fnUntraced(function*(target: Target, options: Options) {
     Effect.retry(Effect.tryPromise(call), { schedule: Repeat.spaced(500), times: 60 })
   /** Waits for so many commits. Those with an unknown outcome aren't counted, so an empty backlog ends the wait, too. */
   const progress = Effect.fnUntraced(function*(count: number) {
-    for (let idle = 0, before = moved; moved < count; idle = moved === before ? idle + 1 : 0) {
+    for (let idle = 0, before = moved; moved < count || !hasRecovered; idle = moved === before ? idle + 1 : 0) {
       before = moved
       yield* Effect.sleep(20)
       if (idle % 10 < 9) continue
@@ -143,6 +152,8 @@ const run = Effect.fnUntraced(function*(target: Target, options: Options) {
     yield* progress((i + 1) * step)
     log(`${moved} moved: ${name}`)
     yield* ask(inflict)
+    faultsSoFar++
+    hasRecovered = false
   }
   proxy.heal()
   allowed = Infinity

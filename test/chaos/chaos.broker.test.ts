@@ -1,5 +1,5 @@
 /**
- * The tests that kill a real broker, and share one for that. `npm run verify -- chaos` and `npm run verify -- ledger` run longer.
+ * The tests that kill a real broker, and share one for that. `npm run verify -- chaos` runs longer.
  */
 import { assert, it } from "@effect/vitest"
 import { afterAll, beforeAll, describe, inject } from "vitest"

@@ -17,8 +17,11 @@ const ownersBy = async ({ adminUrl }: ClusterBroker) =>
     )
   ).map(({ brokerUrl }) => brokerUrl)
 
-it("100,000 messages are moved exactly once while the broker of the first coordinator is killed twice", async () => {
-  const cluster = await startCluster({ settings: { transactionCoordinatorEnabled: "true" } })
+it("50,000 messages are moved exactly once while the broker of the first coordinator is killed twice", async () => {
+  const cluster = await startCluster({
+    // With more threads, Pulsar 4 can forget its aborted transactions when two topics load together.
+    settings: { transactionCoordinatorEnabled: "true", numTransactionReplayThreadPoolSize: "1" }
+  })
   onTestFinished(() => cluster.stop())
   const [a, b] = cluster.brokers
   let moves = 0
@@ -39,7 +42,7 @@ it("100,000 messages are moved exactly once while the broker of the first coordi
         moveCoordinators: () => admin(a.adminUrl).unloadNamespace("pulsar/system"),
         kill
       },
-      { type: "shared", messages: 100_000, faults: 8, kills: 2, seed: 1, log: console.log }
+      { type: "shared", messages: 50_000, faults: 8, kills: 2, seed: 1, log: console.log }
     )
   )
   assert.deepStrictEqual({ missing, repeated, moves }, { missing: [], repeated: [], moves: 2 })

@@ -1,7 +1,7 @@
 /**
  * Chunked messages in large numbers, on both brokers: many producers at once, a consumer that leaves in mid-message,
  * topics that are unloaded under it, messages that never become whole. Scaled down with the other tests; in full size
- * by `npm run verify -- chunks`.
+ * by `npm run verify -- large`.
  */
 import { assert, describe } from "@effect/vitest"
 import { Deferred, Effect, Exit, Fiber, References, Scope, Stream } from "effect"

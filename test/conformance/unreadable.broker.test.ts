@@ -36,7 +36,7 @@ const warns = Effect.fnUntraced(function*({ topic, type }: (typeof cases)[number
   assert.match(log.lines[0], /^Warn: .* that the broker does not deliver.*maxMessageSize/)
 })
 
-const isLongRun = process.env["PULSAR_TEST_VERSION"] === pulsarVersion && !process.env["PULSAR_TEST_HTTP"]
+const isLongRun = process.env["PULSAR_TEST_VERSION"] === pulsarVersion
 
 it.live.skipIf(because(!isLongRun, "it waits for minutes; `npm run verify -- brokers` runs it"))(
   "a consumer warns of an entry above the broker's lowered limit, as the first entry and as the last",

@@ -1,4 +1,4 @@
-/** A few histories on the broker of the run. `npm run verify -- differential` plays hundreds. */
+/** A few histories on the broker of the run. `npm run verify -- differential` plays a hundred. */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { inject } from "vitest"
 import { makeHistory, type Send, type Step } from "./history.ts"

@@ -1,5 +1,5 @@
 /**
- * docs/migrating.md has a row for every option and method that the addon declares. `npm run verify -- addon` runs this file.
+ * docs/migrating.md has a row for every option and method that the addon declares. `npm run verify -- libraries` runs this file.
  */
 import assert from "node:assert/strict"
 import { readFileSync } from "node:fs"

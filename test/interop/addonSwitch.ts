@@ -1,5 +1,5 @@
 /**
- * The steps of "A rolling switch" in docs/migrating.md, with the real addon. `npm run verify -- addon` runs this file.
+ * The steps of "A rolling switch" in docs/migrating.md, with the real addon. `npm run verify -- libraries` runs this file.
  */
 import assert from "node:assert/strict"
 import { randomUUID } from "node:crypto"

@@ -19,10 +19,10 @@ type Options = Partial<Consumer.Options<Uint8Array>>
 const subscription = "s"
 const types = ["failover", "shared", "keyShared"] as const
 const times = isFull ? {} : { expireIncompleteAfter: 1000 }
-/** The limit for a message that nothing may delay. In `npm run test:slow` other files keep the broker busy. */
-const promptSeconds = isFull ? 5 : 50
+/** The limit for a message that nothing may delay. The client needs 10 seconds to detect a stall. In `npm run test:slow` other files keep the broker busy. */
+const promptSeconds = isFull ? 9 : 50
 
-/** A test has the machine to itself until its first long wait. */
+/** The tests take turns until their first long wait. */
 const turns = Semaphore.makeUnsafe(isFull ? 1 : Infinity)
 
 const worldOf = (topic: Topic.Topic<Uint8Array>, warnings: ReadonlyArray<unknown>, endTurn: Effect.Effect<void>) => {

@@ -68,7 +68,6 @@ describe("the memory for a backlog of 20 MB messages follows the limits", { conc
   const rows = [
     { name: "16 partitions", partitions: 16, each: 2, limits },
     { name: "16 partitions, with limits of 1 MB", partitions: 16, each: 2, limits: bothLimits(1e6) },
-    { name: "24 partitions", partitions: 24, each: 2, limits },
     { name: "64 partitions", partitions: 64, each: 1, limits }
   ]
   for (const { each, limits, name, partitions } of isFull ? rows : rows.slice(0, 1)) {

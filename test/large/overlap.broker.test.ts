@@ -245,7 +245,7 @@ describe("overlapping writers", { concurrent: !isFull }, () => {
 })
 
 for (const policy of ["maxConsumersPerTopic", "maxSubscriptionsPerTopic"]) {
-  describe(`when ${policy} refuses temporary subscriptions`, { concurrent: !isFull }, () => {
+  describe(`when ${policy} refuses temporary subscriptions`, { concurrent: true }, () => {
     const backlog = Effect.gen(function*() {
       const topic = yield* newTopic({ policies: { [policy]: 1 } })
       return { topic, sent: yield* writeOverlapping(topic.name, { writers: 12, ...tiny }) }
@@ -256,11 +256,11 @@ for (const policy of ["maxConsumersPerTopic", "maxSubscriptionsPerTopic"]) {
         `a ${type} consumer warns, and loses nothing`,
         Effect.fnUntraced(function*(warnings) {
           const { sent, topic } = yield* backlog
-          const handled = yield* handledBy(yield* subscribe(topic, { type, ...!isFull && { nackDelay: 200 } }))
+          const handled = yield* handledBy(yield* subscribe(topic, { type, nackDelay: 200 }))
           // A redelivery may repeat messages.
           const seen = new Set<number>()
           const distinct = Stream.filter(handled, ({ checksum }) => seen.size < seen.add(checksum).size)
-          const all = yield* collect(Stream.take(distinct, sent.length), isFull ? 300_000 : patienceMillis)
+          const all = yield* collect(Stream.take(distinct, sent.length))
           assert.sameDeepMembers(all, sent)
           yield* assertNoBacklog(topic)
           assert.include(warnings, "chunks_not_reread")

@@ -28,11 +28,8 @@ export interface Options {
 }
 
 export interface Report {
-  readonly messages: number
   /** Sends that failed, by reason. */
   readonly failures: ReadonlyMap<string, number>
-  /** Receipts that said "deduplicated". */
-  readonly deduplicated: number
   /** Messages on the topic. */
   readonly stored: number
   /** Of the sent ones, those that are not on the topic. */
@@ -43,8 +40,6 @@ export interface Report {
   readonly outOfOrder: number
   /** Unloads and kills that happened. */
   readonly faults: number
-  readonly sendMillis: number
-  readonly readMillis: number
   /** What stayed taken: 0 and 0. */
   readonly pendingAtEnd: number
   readonly memoryAtEnd: number
@@ -71,7 +66,6 @@ export const runLedger = (options: Options): Promise<Report> => {
   }
 
   let done = 0
-  let deduplicated = 0
   const failures = new Map<string, number>()
 
   /** Something that happens evenly over the run, so many times; `offset` messages later than that. */
@@ -121,9 +115,7 @@ export const runLedger = (options: Options): Promise<Report> => {
         const values = Array.from({ length: Math.min(blockSize, messages - from) }, (_, i) => valueOf(from + i))
         const result = yield* Effect.result(producer.sendAll(values))
         done += values.length
-        if (result._tag === "Success") {
-          for (const receipt of result.success) if (receipt._tag === "Deduplicated") deduplicated++
-        } else {
+        if (result._tag === "Failure") {
           const { _tag } = result.failure.reason
           failures.set(_tag, (failures.get(_tag) ?? 0) + values.length)
         }
@@ -179,20 +171,10 @@ export const runLedger = (options: Options): Promise<Report> => {
     })
     const begin = Date.now()
     const sent = yield* Effect.scoped(send).pipe(Effect.provide(client()))
-    const middle = Date.now()
-    log(`sent ${messages} in ${Duration.format(Duration.millis(middle - begin))}; reading`)
+    log(`sent ${messages} in ${Duration.format(Duration.millis(Date.now() - begin))}; reading`)
     const counted = yield* Effect.scoped(read).pipe(Effect.provide(client()))
-    const end = Date.now()
     yield* Effect.promise(() => api.deleteNamespace(namespace, true).catch(() => {}))
-    return {
-      ...sent,
-      ...counted,
-      messages,
-      failures,
-      deduplicated,
-      sendMillis: middle - begin,
-      readMillis: end - middle
-    }
+    return { ...sent, ...counted, failures }
   }))
 }
 

@@ -33,7 +33,7 @@ export default async (project: TestProject) => {
         managedLedgerCacheEvictionFrequency: "2",
         // With the default of 1,000, the broker stops reading before it would drop a message.
         maxConcurrentNonPersistentMessagePerConnection: "200",
-        // Only the suite `large` aborts transactions on this broker.
+        // Only the suite `stalls` aborts transactions on this broker.
         transactionCoordinatorEnabled: String(process.env["FULL_SIZE"] === "1")
       }
     })

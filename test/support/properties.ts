@@ -1,6 +1,6 @@
 /**
  * Property tests try the same values in every run, so that a failure is about the change at hand. Other values are for
- * `npm run verify -- histories`, and for `PROPERTY_SEED=N` or `PROPERTY_SEED=random`.
+ * `npm run verify -- generated`, and for `PROPERTY_SEED=N` or `PROPERTY_SEED=random`.
  */
 import * as Arbitrary from "effect/Arbitrary"
 

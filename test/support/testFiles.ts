@@ -42,7 +42,7 @@ export const slowWithoutBroker = [
 /** Of the files with a real broker, `npm test` has only these. */
 export const quickWithBroker = ["test/conformance/basics.broker.test.ts"]
 
-/** These files and folders are left to the release check, so that `.ci/run` stays short. */
+/** These files and folders are left to the release check, and to the check of a change that they cover. So `.ci/run` stays short. */
 export const costly = [
   // They start brokers of their own.
   "test/Clusters/clusters.broker.test.ts",
