@@ -1,8 +1,8 @@
 /** Runs a cell with the tested version and with a release, and judges it. */
 import { type Release, releases } from "../released/history.ts"
 import { type Cell, partsOf } from "./cells.ts"
-import { comparedCounts, type Expectations, problemsOf } from "./judge.ts"
-import { play } from "./play.ts"
+import { comparedCounts, type Expectations, ownProblemsOf, regressionsOf } from "./judge.ts"
+import { type Outcome, play } from "./play.ts"
 import type { Version } from "./version.ts"
 
 export interface Comparison {
@@ -10,18 +10,34 @@ export interface Comparison {
   readonly released: Version
   readonly release: Release
   readonly lists: Expectations
-  /** The seed of the tested version. The release always has 0. */
+  /** The first seed of the tested version. That of the release is 0. */
   readonly seed: number
 }
 
+/**
+ * Peers race for a subscription after a trouble, and the winner decides what is repeated. Any change of the sources can change the
+ * winner. So with peers a regression counts only if it shows with this many seeds in a row.
+ */
+const seedsForPeers = 4
+
+const differencesOf = ({ counts: before }: Outcome, { counts: now }: Outcome): Array<string> =>
+  before === undefined || now === undefined ? [] : (["lost", ...comparedCounts] as const)
+    .filter((name) => before[name] !== now[name])
+    .map((name) => `${name} ${before[name]} → ${now[name]}`)
+
 export const compare = async (cell: Cell, { lists, release, released, seed, tested }: Comparison) => {
   const { trouble, worker } = partsOf(cell)
-  const isComparable = worker.since === undefined || releases.indexOf(worker.since) <= releases.indexOf(release)
-  const before = isComparable ? await play(released, worker, trouble, 0) : undefined
-  const now = await play(tested, worker, trouble, seed)
-  const differences = (["lost", ...comparedCounts] as const).flatMap((name) => {
-    const [from, to] = [before?.counts?.[name], now.counts?.[name]]
-    return from === undefined || to === undefined || from === to ? [] : `${name} ${from} → ${to}`
-  })
-  return { differences, problems: problemsOf(cell, now, before, lists) }
+  if (worker.since !== undefined && releases.indexOf(worker.since) > releases.indexOf(release)) {
+    return { differences: [], problems: ownProblemsOf(cell, await play(tested, worker, trouble, seed), lists) }
+  }
+  const own: Array<string> = []
+  for (let round = 0;; round++) {
+    const before = await play(released, worker, trouble, round)
+    const now = await play(tested, worker, trouble, seed + round)
+    own.push(...ownProblemsOf(cell, now, lists))
+    const regressions = regressionsOf(cell, now, before, lists)
+    if (regressions.length === 0 || worker.processes === 1 || round + 1 === seedsForPeers) {
+      return { differences: differencesOf(before, now), problems: [...regressions, ...new Set(own)] }
+    }
+  }
 }

@@ -34,11 +34,12 @@ export const effectWorkers = {
   biller: {
     processes: 3,
     isOrdered: true,
-    effect: ({ Consumer }, { database, orders }) =>
+    effect: ({ Consumer }, { database, orders, pod }) =>
       Effect.gen(function*() {
         const consumer = yield* Consumer.make({
           topic: orders,
           subscription,
+          consumerName: pod,
           type: "keyShared",
           nackBackoff: { min: "1 second", max: "1 minute" },
           deadLetter: { maxRedeliverCount: 6 }
@@ -67,9 +68,9 @@ export const effectWorkers = {
     isOrdered: true,
     partitions: 2,
     mixesKeys: true,
-    effect: ({ Consumer }, { database, orders }) =>
+    effect: ({ Consumer }, { database, orders, pod }) =>
       Effect.gen(function*() {
-        const consumer = yield* Consumer.make({ topic: orders, subscription, type: "failover" })
+        const consumer = yield* Consumer.make({ topic: orders, subscription, consumerName: pod, type: "failover" })
         yield* consumer.runBatches(
           (messages) => Effect.tryPromise((signal) => database.saveAll(messages.map(({ value }) => value), signal)),
           { maxMessages: 50 }

@@ -12,6 +12,7 @@ import type { EffectWorker, PromiseWorker, Shop, Worker } from "./worker.ts"
 interface Setting {
   readonly version: Version
   readonly worker: Worker
+  readonly pod: string
   readonly broker: TestBroker
   readonly database: DatabaseServer
   /** Gets the error of a process that has ended by itself. */
@@ -54,7 +55,7 @@ const withPromises = Effect.fnUntraced(
 /** A standby on Exclusive fails like this for as long as it isn't needed. */
 const isBusy = (error: unknown) => PulsarError.isPulsarError(error) && error.reason._tag === "BusyError"
 
-export const startInstance = Effect.fnUntraced(function*({ broker, database, onCrash, version, worker }: Setting) {
+export const startInstance = Effect.fnUntraced(function*({ broker, database, onCrash, pod, version, worker }: Setting) {
   const newLink = () => linkTo(broker.serviceUrl, memoryTransport(broker), 0)
 
   const startProcess = Effect.gen(function*() {
@@ -66,7 +67,7 @@ export const startInstance = Effect.fnUntraced(function*({ broker, database, onC
       link.kill()
       Deferred.doneUnsafe(ended, Effect.void)
     })
-    const shop = { ...topicsOf(version), database: database.connect(end.signal) }
+    const shop = { ...topicsOf(version), database: database.connect(end.signal), pod }
     const fiber = yield* ("effect" in worker ? withEffect(version, worker, shop) : withPromises(version, worker, shop))
       .pipe(
         Effect.andThen(Effect.fail("the program has returned")),

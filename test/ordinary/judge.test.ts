@@ -4,7 +4,14 @@ import { readFileSync } from "node:fs"
 import { type Counts, countsOf, type Run } from "./counts.ts"
 import type { Call } from "./database.ts"
 import { accepted } from "./expectations.ts"
-import { type CountName, type Expectations, isClearlyWorse, missingSteps, problemsOf } from "./judge.ts"
+import {
+  type CountName,
+  type Expectations,
+  isClearlyWorse,
+  missingSteps,
+  ownProblemsOf,
+  regressionsOf
+} from "./judge.ts"
 import type { OrderEvent, Tenant } from "./shop.ts"
 
 const none: Counts = {
@@ -82,13 +89,13 @@ describe("a cell", () => {
   const expectedFailures = [{ name: "it repeats", cells, counts: ["repeats"] as const }]
   const accepted = [{ cells, count: "repeats" as const, upTo: 50, upgradeStep: "Expect repeats" }]
   const outcomeOf = (counts: Partial<Counts>) => ({ counts: { ...none, ...counts }, faults: [] })
-  const judge = (tested: Partial<Counts>, released: Partial<Counts>, lists: Partial<Expectations> = {}) =>
-    problemsOf(cells[0], outcomeOf(tested), outcomeOf(released), {
-      bounds: [],
-      expectedFailures: [],
-      accepted: [],
-      ...lists
-    }).join("\n")
+  const judge = (tested: Partial<Counts>, released: Partial<Counts>, given: Partial<Expectations> = {}) => {
+    const lists = { bounds: [], expectedFailures: [], accepted: [], ...given }
+    return [
+      ...ownProblemsOf(cells[0], outcomeOf(tested), lists),
+      ...regressionsOf(cells[0], outcomeOf(tested), outcomeOf(released), lists)
+    ].join("\n")
+  }
 
   it("fails for a loss that the release has too", () =>
     assert.match(judge({ lost: 1 }, { lost: 9 }), /1 events are lost/))
@@ -96,11 +103,11 @@ describe("a cell", () => {
   it("fails for a fault, and if the release's run has broken", () => {
     const lists = { bounds, expectedFailures, accepted }
     const broken = { counts: undefined, faults: ["it spins"] }
-    assert.deepStrictEqual(problemsOf("plain/kill", broken, outcomeOf({}), lists), ["it spins"])
-    assert.deepStrictEqual(problemsOf("plain/kill", { counts: none, faults: ["a stall"] }, undefined, lists), [
+    assert.deepStrictEqual(ownProblemsOf("plain/kill", broken, lists), ["it spins"])
+    assert.deepStrictEqual(ownProblemsOf("plain/kill", { counts: none, faults: ["a stall"] }, lists), [
       "a stall"
     ])
-    assert.match(problemsOf("plain/kill", outcomeOf({}), broken, lists)[0], /the release gives no counts/)
+    assert.match(regressionsOf("plain/kill", outcomeOf({}), broken, lists)[0], /the release gives no counts/)
   })
 
   it("may be worse as far as that is accepted, while it is", () => {

@@ -70,24 +70,24 @@ const againstRelease = (cell: Cell, name: CountName, tested: Counts, released: C
     : []
 }
 
-/** Says why a cell fails. `released` is undefined if the release lacks what the worker uses. */
-export const problemsOf = (
-  cell: Cell,
-  { counts, faults }: Outcome,
-  released: Outcome | undefined,
-  lists: Expectations
-): Array<string> => {
-  if (counts === undefined) return [...faults]
-  const before = released?.counts
-  return [
+/** Says why a cell fails, whatever the release does. */
+export const ownProblemsOf = (cell: Cell, { counts, faults }: Outcome, lists: Expectations): Array<string> =>
+  counts === undefined ? [...faults] : [
     ...counts.lost > 0 ? [`${counts.lost} events are lost`] : [],
     ...faults,
-    ...released !== undefined && before === undefined ? [`the release gives no counts: ${released.faults}`] : [],
-    ...comparedCounts.flatMap((name) => [
-      ...before === undefined ? [] : againstRelease(cell, name, counts, before, lists),
-      ...againstBounds(cell, name, counts, lists)
-    ])
+    ...comparedCounts.flatMap((name) => againstBounds(cell, name, counts, lists))
   ]
+
+/** Says why a cell fails beside the release. */
+export const regressionsOf = (
+  cell: Cell,
+  { counts }: Outcome,
+  released: Outcome,
+  lists: Expectations
+): Array<string> => {
+  const before = released.counts
+  if (before === undefined) return [`the release gives no counts: ${released.faults}`]
+  return counts === undefined ? [] : comparedCounts.flatMap((name) => againstRelease(cell, name, counts, before, lists))
 }
 
 /** The upgrade steps that a changelog lacks. Line breaks count as blanks. */

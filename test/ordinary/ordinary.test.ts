@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { join } from "node:path"
 import { type Cell, partsOf } from "./cells.ts"
 import { bounds, expectedFailures } from "./expectations.ts"
-import { problemsOf } from "./judge.ts"
+import { ownProblemsOf } from "./judge.ts"
 import { play } from "./play.ts"
 import { subscription } from "./shop.ts"
 import { troubles } from "./troubles.ts"
@@ -17,7 +17,7 @@ it.each<Cell>(["projector/unload", "biller/cut", "archiver/kill", "longJobs/unlo
   async (cell) => {
     const { trouble, worker } = partsOf(cell)
     const outcome = await play(today, worker, trouble, 0)
-    assert.deepStrictEqual(problemsOf(cell, outcome, undefined, { bounds, expectedFailures, accepted: [] }), [])
+    assert.deepStrictEqual(ownProblemsOf(cell, outcome, { bounds, expectedFailures, accepted: [] }), [])
   }
 )
 

@@ -62,9 +62,9 @@ const playOn = Effect.fnUntraced(function*(
   const deployment = yield* Scope.fork(yield* Effect.scope)
   const onCrash = (text: string) => void faults.push(`a process has ended: ${text.split("\n", 1)[0]}`)
   // One after the other, so that the first is the active one.
-  const instances = yield* Effect.replicateEffect(
-    Effect.tap(startInstance({ version, worker, broker, database, onCrash }), Effect.sleep(1300)),
-    worker.processes
+  const instances = yield* Effect.forEach(
+    Array.from({ length: worker.processes }, (_, i) => `pod-${i}`),
+    (pod) => Effect.tap(startInstance({ version, worker, pod, broker, database, onCrash }), Effect.sleep(1300))
   ).pipe(Scope.provide(deployment))
 
   const batching = { mixKeys: worker.mixesKeys }

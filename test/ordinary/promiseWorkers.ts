@@ -49,8 +49,8 @@ export const promiseWorkers = {
   careless: {
     processes: 2,
     isOrdered: true,
-    promises: async (client, { database, orders }) => {
-      const consumer = await client.subscribe({ topic: orders, subscription, type: "keyShared" })
+    promises: async (client, { database, orders, pod }) => {
+      const consumer = await client.subscribe({ topic: orders, subscription, consumerName: pod, type: "keyShared" })
       await consumer.run(({ value }) => database.save(value), { concurrency: 16, timeout: "2 seconds" })
     }
   },
@@ -71,11 +71,12 @@ export const promiseWorkers = {
   wrapping: {
     processes: 2,
     isOrdered: true,
-    promises: async (client, { codec, feedOf, orders }) => {
+    promises: async (client, { codec, feedOf, orders, pod }) => {
       const feeds = await client.createMultiProducer({ codec, sendTimeout: "5 seconds" })
       const consumer = await client.subscribe({
         topic: orders,
         subscription,
+        consumerName: pod,
         type: "failover",
         nackDelay: "1 second",
         deadLetter: { maxRedeliverCount: 1 }

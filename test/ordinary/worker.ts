@@ -9,6 +9,8 @@ import type { Version } from "./version.ts"
 
 export interface Shop extends Topics {
   readonly database: Database
+  /** Peers need it as their `consumerName`. The default has the process's id, so they would divide the keys differently in each run. */
+  readonly pod: string
 }
 
 interface Deployment {
