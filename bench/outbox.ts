@@ -2,7 +2,7 @@
  * The relay's rate beside a bare loop of select, `sendAll` and delete. Both drain the
  * same rows, in turns, on a PostgreSQL that this program starts:
  *
- *     node bench/outbox.ts pulsar://127.0.0.1:6650 [ROWS] [REPETITIONS] [--bytes 200] [--keys 50] [--strict]
+ *     node bench/outbox.ts pulsar://127.0.0.1:6650 [ROWS] [REPETITIONS] [--bytes 200] [--keys 50] [--batch-bytes 131072]
  *
  * The bare loop sends the same keys, properties and batches. It takes no lock, and reads no schema from a row.
  */
@@ -18,12 +18,13 @@ import { until } from "../test/support/eventually.ts"
 const { positionals: [serviceUrl, rows = "50000", repetitions = "5"], values: options } = parseArgs({
   allowPositionals: true,
   options: {
-    strict: { type: "boolean", default: false },
+    "batch-bytes": { type: "string", default: "131072" },
     bytes: { type: "string", default: "200" },
     keys: { type: "string", default: "50" }
   }
 })
 const values = Array.from({ length: Number(rows) }, (_, i) => String(i).padEnd(Number(options.bytes), "x"))
+const batching = { byKey: true, maxBytes: Number(options["batch-bytes"]) } as const
 const topic = Topic.make(`persistent://public/default/bench-outbox-${crypto.randomUUID()}`, { codec: Codec.string })
 
 const program = Effect.gen(function*() {
@@ -33,7 +34,7 @@ const program = Effect.gen(function*() {
   const bareLoop = Effect.gen(function*() {
     const producer = yield* Producer.make({
       topic: Topic.make(topic.name, { codec: Codec.encoded(topic.codec) }),
-      batching: { byKey: true }
+      batching
     })
     while (true) {
       const some = yield* sql<{ id: bigint; options: string; payload: Uint8Array }>`
@@ -55,7 +56,7 @@ const program = Effect.gen(function*() {
     return values.length / (performance.now() - since) * 1000
   })
 
-  const ours = outbox.relay({ strictOrder: options.strict })
+  const ours = outbox.relay({ producer: { batching } })
   // The two take turns in going first.
   const pair = (index: number) =>
     index % 2 === 0

@@ -4,15 +4,13 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Codec from "../Codec.ts"
-import { isMessageId } from "../MessageId.ts"
 import * as Producer from "../Producer.ts"
 import { settingsOf } from "../Producer/options.ts"
-import type { PulsarError } from "../PulsarError.ts"
 import * as Topic from "../Topic.ts"
 import { sendableTime } from "../Warnings/timeUnit.ts"
 import { makeFitting } from "./fitting.ts"
 import type { StoredRow } from "./rows.ts"
-import { type BatchLimits, demandOf, endOfWave, larger, noDemand } from "./waves.ts"
+import { type BatchLimits, endOfWave } from "./waves.ts"
 
 /**
  * The options of the relay's producer. The producer has no name, so that any number of relays can run.
@@ -45,8 +43,6 @@ const batchLimitsOf = (options: Producer.Options<Codec.Encoded>) =>
         : { ...batching, maxMessages: Math.min(batching.maxMessages, maxPendingMessages || Infinity), maxMessageSize }
   )
 
-const isWhole = (receipt: Producer.SendReceipt) => isMessageId(receipt) && receipt.firstChunk === undefined
-
 export type Sender = Effect.Success<ReturnType<typeof makeSender>>
 
 /** A refusal of a row's delivery time would hold up the outbox for good. */
@@ -56,36 +52,22 @@ const sendable = (options: Producer.SendOptions, now: number): Producer.SendOpti
 export const makeSender = Effect.fnUntraced(function*<A>(
   topic: string,
   codec: Codec.Codec<A>,
-  given: { readonly producer: ProducerOptions; readonly strictOrder: boolean },
+  given: ProducerOptions,
   sendTimeout: Duration.Duration
 ) {
-  const options = producerOptionsOf(topic, given.producer, sendTimeout)
+  const options = producerOptionsOf(topic, given, sendTimeout)
   const producer = yield* Producer.make(options)
   const fit = yield* makeFitting(topic, codec)
   const limits = yield* batchLimitsOf(options)
-  let accepted = given.strictOrder ? undefined : noDemand
 
-  // A refusal shows that the topic has a limit, which a batch of harmless rows may exceed too.
-  const onError = ({ reason }: PulsarError) =>
-    Effect.sync(() => {
-      if (reason._tag === "NotAllowedError") accepted = undefined
-    })
-
-  /** Splits a round. Send each wave before you ask for the next, because its receipts decide where that one ends. */
+  /** Splits a round. Send each wave after the receipts of the one before. */
   function* wavesOf(messages: ReadonlyArray<Producer.EncodedMessage>, rows: ReadonlyArray<StoredRow>, now: number) {
-    const demands = messages.map((message, index) => demandOf(message, rows[index].options.length, now))
+    const metadataBytes = rows.map(({ options }) => options.length)
     for (let next = 0; next < messages.length;) {
       const start = next
-      next = endOfWave(messages, demands, start, limits, accepted)
+      next = endOfWave(messages, metadataBytes, start, limits)
       const wave = messages.slice(start, next)
-      const send = producer.sendAll(wave, (_, index) => sendable(wave[index].options, now)).pipe(
-        Effect.map((ids) => {
-          // A topic's size limit doesn't apply to chunks, so they prove nothing about it.
-          const whole = demands.slice(start, start + ids.length).filter((_, index) => isWhole(ids[index]))
-          accepted &&= whole.reduce(larger, accepted)
-        }),
-        Effect.tapError(onError)
-      )
+      const send = Effect.asVoid(producer.sendAll(wave, (_, index) => sendable(wave[index].options, now)))
       yield { rows: rows.slice(start, next), send }
     }
   }

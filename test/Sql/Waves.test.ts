@@ -3,7 +3,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Codec, type Producer } from "../../src/index.ts"
-import { type Demand, demandOf, endOfWave, larger, noDemand } from "../../src/SqlOutbox/waves.ts"
+import { endOfWave } from "../../src/SqlOutbox/waves.ts"
 
 const limits = { maxMessages: 4, maxBytes: 100, maxMessageSize: 50 }
 const row = (
@@ -19,17 +19,15 @@ const [a, b] = [row("a"), row("b")]
 const delayed = (deliverAt: number) => row("a", 1, { deliverAt })
 const ordered = (key: string) => row(key, 60, { orderingKey: Uint8Array.of(1) })
 
-const sizesOf = (rows: ReadonlyArray<Producer.EncodedMessage>, accepted?: Demand, metadataBytes = 0) => {
-  const [demands, sizes] = [rows.map((it) => demandOf(it, metadataBytes, 0)), [] as Array<number>]
+const sizesOf = (rows: ReadonlyArray<Producer.EncodedMessage>, metadataBytes = 0) => {
+  const sizes: Array<number> = []
   for (let start = 0; start < rows.length; start += sizes.at(-1)!) {
-    const end = endOfWave(rows, demands, start, limits, accepted)
-    accepted &&= demands.slice(start, end).reduce(larger, accepted)
-    sizes.push(end - start)
+    sizes.push(endOfWave(rows, rows.map(() => metadataBytes), start, limits) - start)
   }
   return sizes
 }
 
-describe("the waves of a round in strict order", () => {
+describe("the waves of a round", () => {
   it.each<[string, ReadonlyArray<Producer.EncodedMessage>, ReadonlyArray<number>]>([
     ["rows that fit one batch need no wait", [a, b, a, a], [4]],
     ["different keys need no wait", [row("a", 500), row("b", 500), row("c", 500)], [3]],
@@ -44,19 +42,5 @@ describe("the waves of a round in strict order", () => {
     ["the ordering key counts in place of the key", [ordered("a"), ordered("b")], [1, 1]]
   ])("%s", (_, rows, sizes) => assert.deepStrictEqual(sizesOf(rows), sizes))
 
-  it("large metadata ends the batch", () => assert.deepStrictEqual(sizesOf([a, a], undefined, 3_000_000), [1, 1]))
-})
-
-describe("the waves of a round by default", () => {
-  const sized = (...sizes: ReadonlyArray<number>) => sizes.map((size) => row("a", size))
-
-  it("a key waits only after a row that is larger than all accepted ones", () => {
-    assert.deepStrictEqual(sizesOf(sized(500, 500, 400, 501, 1, 501, 1), noDemand), [1, 3, 3])
-    assert.deepStrictEqual(sizesOf(sized(500, 500, 1), { bytes: 500, delaySeconds: 0 }), [3])
-  })
-
-  it("or that is delayed by more seconds", () => {
-    const rows = [delayed(100), delayed(900), a, delayed(1100), a]
-    assert.deepStrictEqual(sizesOf(rows, { bytes: 500, delaySeconds: 0 }), [1, 3, 1])
-  })
+  it("large metadata ends the batch", () => assert.deepStrictEqual(sizesOf([a, a], 3_000_000), [1, 1]))
 })

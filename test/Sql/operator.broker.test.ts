@@ -82,20 +82,24 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
       })
     }
 
-    test("is not overtaken after a larger row was accepted in chunks", function*(sql) {
+    test("of a batch above the topic's limit is not overtaken by its key", function*(sql) {
       const topic = yield* limitedTopic(api, 100_000)
-      const [consumer, outbox, log] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic }), logs()]
-      yield* Effect.forkScoped(log.within(outbox.relay()))
-      yield* Effect.andThen(sql.withTransaction(outbox.send("x".repeat(6_000_000), { key: "k" })), drained())
-      yield* sql.withTransaction(outbox.sendAll(["x".repeat(200_000), "later"], { key: "k" }))
-      yield* logged(log, /held up at row 2,/)
-      assert.isFalse((yield* published(topic, consumer)).includes("later"))
+      const [consumer, outbox] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic })]
+      const values = Array.from({ length: 21 }, (_, i) => String(i + 1))
+      const send = (some: ReadonlyArray<string>) =>
+        Effect.andThen(
+          sql.withTransaction(outbox.sendAll(some.map((it) => it.padEnd(10_000)), { key: "k" })),
+          drained()
+        )
+      yield* Effect.forkScoped(logs().within(outbox.relay()))
+      yield* Effect.andThen(send(values.slice(0, 1)), send(values.slice(1)))
+      assert.deepStrictEqual((yield* published(topic, consumer)).map((it) => it.trim()), values)
     })
 
-    test("is not overtaken with strictOrder, even if the topic's limit falls while the relay runs", function*(sql) {
+    test("is not overtaken, even if the topic's limit falls while the relay runs", function*(sql) {
       const [topic, log, large] = [textTopic(), logs(), "x".repeat(200_000)]
       const outbox = yield* SqlOutbox.make({ topic })
-      yield* Effect.forkScoped(log.within(outbox.relay({ strictOrder: true })))
+      yield* Effect.forkScoped(log.within(outbox.relay()))
       yield* Effect.andThen(sql.withTransaction(outbox.send(large, { key: "k" })), drained())
       const consumer = yield* subscribe(yield* limitedTopic(api, 100_000, topic))
       yield* sql.withTransaction(outbox.sendAll([large, "later"], { key: "k" }))
@@ -156,7 +160,7 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
     const values = Array.from({ length: 50 }, (_, i) => String(i))
     yield* sql.withTransaction(outbox.sendAll(values, { key: "k" }))
     const producer = { batching: false, messageProperties: () => Effect.as(Effect.sleep(100), {}) } as const
-    yield* Effect.forkScoped(log.within(outbox.relay({ producer, strictOrder: true, lockTimeout: "4 seconds" })))
+    yield* Effect.forkScoped(log.within(outbox.relay({ producer, lockTimeout: "4 seconds" })))
     yield* drained()
     assert.deepStrictEqual([yield* published(topic, consumer), log.lines], [values, []])
   })

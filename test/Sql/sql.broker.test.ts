@@ -80,7 +80,7 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
       yield* assertRefused(relay({ producer: { sendTimeout: "1 minute" } }), "InvalidConfigError", "below lockTimeout")
       yield* assertRefused(relay({ producer: { compression: "rar" } }), "InvalidConfigError", "compression")
       yield* assertRefused(relay({ wakeOn: Effect.void }), "InvalidConfigError", "it must be a Stream")
-      yield* assertRefused(relay({ strictOrder: "yes" }), "InvalidConfigError", "strictOrder")
+      yield* assertRefused(relay({ strictOrder: true }), "InvalidConfigError", "strictOrder")
       yield* assertRefused(outbox.monitor({ interval: 0 }), "InvalidConfigError", "interval is 0")
       yield* assertRefused(outbox.waiting({ limit: 0 }), "InvalidConfigError", "limit is 0")
       yield* assertRefused(outbox.waiting({ after: "first" }), "InvalidConfigError", "the id of a row")

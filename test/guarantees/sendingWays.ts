@@ -129,12 +129,7 @@ const streaming: Omit<Way, "open"> = {
 /** The outbox's encoder, rows and relay. `test/Sql` has the database between them. */
 const outbox: Way["open"] = Effect.fnUntraced(function*(topic, { messageProperties, ...producer }) {
   const encoder = yield* Producer.makeEncoder({ topic, messageProperties })
-  const { wavesOf } = yield* makeSender(
-    encoder.topic,
-    topic.codec,
-    { producer, strictOrder: false },
-    Duration.minutes(1)
-  )
+  const { wavesOf } = yield* makeSender(encoder.topic, topic.codec, producer, Duration.minutes(1))
   const round = yield* Semaphore.make(1)
   const send: Sender["send"] = Effect.fnUntraced(function*(value, options) {
     const rows = (yield* encoder.encodeAll([value], options)).map((it) => ({ ...rowOf(it), id: "1" }))
