@@ -12,6 +12,7 @@ import * as Fiber from "effect/Fiber"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { Borrower } from "effect/sql/SqlConnection"
 import { SqlError, StatementTimeoutError } from "effect/sql/SqlError"
+import { isDirect } from "./foreignTransaction.ts"
 
 /** The time limit of work that has no option for it. */
 export const defaultLimit = Duration.minutes(1)
@@ -66,11 +67,19 @@ const borrowFrom = (sql: SqlClient): Borrower => (use) => Effect.scoped(Effect.f
 
 /** Like `withTransaction`, whose BEGIN, COMMIT and ROLLBACK can't be interrupted, and so would keep a mute connection for ever. */
 export const transactionBetween =
-  (begin: string, commit: string, explain = (error: SqlError): Effect.Effect<never, SqlError> => Effect.fail(error)) =>
+  (
+    begin: ReadonlyArray<string>,
+    commit: ReadonlyArray<string>,
+    explain = (error: SqlError): Effect.Effect<never, SqlError> => Effect.fail(error)
+  ) =>
   (sql: SqlClient, borrow = borrowFrom(sql)) =>
   <A, E, R>(work: Effect.Effect<A, E, R>) =>
     borrow((connection) => {
-      const run = (statement: string) => connection.executeUnprepared(statement, [], undefined)
+      const runOne = (text: string) => connection.executeUnprepared(text, [], undefined)
+      const run = (statements: ReadonlyArray<string>) =>
+        isDirect(connection) && connection.takesSeveral
+          ? Effect.asVoid(runOne(statements.join("; ")))
+          : Effect.forEach(statements, runOne, { discard: true })
       const worked = Effect.andThen(run(begin), Effect.provideService(work, sql.transactionService, [connection, 0]))
       const committed = Effect.flatMap(
         worked,
@@ -78,7 +87,7 @@ export const transactionBetween =
       )
       return Effect.onError(
         committed,
-        () => Effect.ignore(Effect.timeout(Effect.interruptible(run(endings.rollback)), rollbackLimit))
+        () => Effect.ignore(Effect.timeout(Effect.interruptible(runOne(endings.rollback)), rollbackLimit))
       )
     })
 
@@ -86,7 +95,7 @@ export const transactionBetween =
  * It is READ COMMITTED, so that each statement sees what a lock's previous holder has done. It doesn't ask for READ WRITE,
  * which would overrule an operator's `default_transaction_read_only`.
  */
-export const ownTransaction = transactionBetween("BEGIN ISOLATION LEVEL READ COMMITTED", endings.commit)
+export const ownTransaction = transactionBetween(["BEGIN ISOLATION LEVEL READ COMMITTED"], [endings.commit])
 
 /**
  * A select list that makes the rest of its transaction read in the order of an index. After a vacuum of the empty table the

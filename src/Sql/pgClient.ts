@@ -3,7 +3,7 @@
  */
 import { Buffer } from "node:buffer"
 import { isDeepStrictEqual } from "node:util"
-import { transactionIdStatement } from "./foreignTransaction.ts"
+import { startStatement } from "./foreignTransaction.ts"
 
 type Result = { readonly rows: Array<any>; readonly command?: string }
 
@@ -15,6 +15,25 @@ export interface PgClient {
 }
 
 export const isPgClient = (db: object): db is PgClient => typeof (db as PgClient).getTypeParser === "function"
+
+/** The native client prepares each text that comes with a list of values, so it takes only one statement at a time. */
+export const isJavaScriptClient = (db: object): boolean => isPgClient(db) && db.connection !== undefined
+
+/**
+ * The native client of `pg` turns each parameter into a text, which would spoil bytes. So these bytes give PostgreSQL's hex form then. That
+ * also works through a library that hides its client, and costs other drivers nothing.
+ */
+export const asParameter = (value: unknown): unknown => {
+  if (!(value instanceof Uint8Array)) return value
+  const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
+  return Object.defineProperty(bytes, Symbol.toPrimitive, asHex)
+}
+
+const asHex = {
+  value(this: Buffer) {
+    return `\\x${this.toString("hex")}`
+  }
+}
 
 const unescaped = (_: string, code: string) => code === "\\" ? code : String.fromCharCode(Number.parseInt(code, 8))
 
@@ -79,22 +98,20 @@ const begin = (db: PgClient, text: string, values: unknown): Promise<Result> => 
 class Turns {
   #isTaken = false
   readonly #waiting: Array<() => void> = []
-  #transactionId: Promise<Result> | undefined
+  #start: Promise<Result> | undefined
 
   query(db: PgClient, text: string, values: unknown): Promise<Result> {
-    return text === transactionIdStatement
-      ? this.#transactionId ??= this.#inTurn(db, text, values)
-      : this.#inTurn(db, text, values)
+    if (text !== startStatement) return this.#inTurn(db, text, values)
+    return this.#start ??= begin(db, text, values).finally(() => this.#start = undefined)
   }
 
   async #inTurn(db: PgClient, text: string, values: unknown): Promise<Result> {
-    const isForId = text === transactionIdStatement
-    if (this.#isTaken) await new Promise<void>((resolve) => this.#waiting[isForId ? "unshift" : "push"](resolve))
+    if (this.#isTaken) await new Promise<void>((resolve) => this.#waiting.push(resolve))
     this.#isTaken = true
     try {
+      if (this.#start !== undefined) await Promise.allSettled([this.#start])
       return await begin(db, text, values)
     } finally {
-      if (isForId) this.#transactionId = undefined
       const next = this.#waiting.shift()
       this.#isTaken = next !== undefined
       next?.()
@@ -107,8 +124,8 @@ const turnsOf = new WeakMap<object, Turns>()
 /**
  * For calls that may overlap in the application's transaction, because `pg` has deprecated its own queue.
  *
- * Overlapping calls share one query for the transaction's id, which waits only for the running statement. After a longer wait, the
- * client could be in its next transaction.
+ * Only the statement for a call's start takes no turn, because the application's next statement could be a rollback, and must not overtake it.
+ * Overlapping calls share that statement, so at most one of ours waits in the queue.
  */
 export const queryInTurn = (db: PgClient, text: string, values: unknown): Promise<Result> => {
   const connection = db.connection ?? db

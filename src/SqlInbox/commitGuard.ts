@@ -42,8 +42,8 @@ const firstName = "pulsar_inbox_guard_0"
 
 /** Runs work in a new transaction under a guard. It needs the connections of {@link BorrowForSeveral}. */
 export const guardedTransaction = transactionBetween(
-  `BEGIN; ${declare(firstName)}`,
-  `CLOSE ${firstName}; ${endings.commit}`,
+  ["BEGIN", declare(firstName)],
+  [`CLOSE ${firstName}`, endings.commit],
   (error) => {
     const state = sqlStateOf(error)
     return state === noSuchCursor
@@ -55,7 +55,7 @@ export const guardedTransaction = transactionBetween(
 )
 
 /**
- * Borrows connections that take several statements in one text, as those of `pg` do. In a transaction that the inbox begins, the guard then
+ * Borrows connections that may take several statements in one text, as those of `pg` do. In a transaction that the inbox begins, the guard then
  * travels with BEGIN and COMMIT, which saves two round trips. An inbox reads it when it is made.
  */
 export const BorrowForSeveral = Context.Reference<Borrower | undefined>("effect-pulsar/SqlInbox/BorrowForSeveral", {

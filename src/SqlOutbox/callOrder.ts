@@ -27,7 +27,10 @@ interface Place extends Call {
 }
 
 /** Undefined if the database hasn't told it. */
-const transactionIdOf = ({ foreign }: Place) => Effect.orElseSucceed(foreign?.id ?? Effect.undefined, () => undefined)
+const transactionIdOf = ({ foreign }: Place) =>
+  foreign === undefined
+    ? Effect.undefined
+    : Effect.match(foreign.start, { onSuccess: (it) => it.transactionId, onFailure: () => undefined })
 
 const awaitEarlier = Effect.fnUntraced(function*(place: Place) {
   for (let other = place.before; other !== undefined; other = other.before) {

@@ -189,7 +189,8 @@ export class Client implements AsyncDisposable {
    * - After a failed statement, PostgreSQL turns a commit into a rollback. So the handler fails even if it has caught
    *   that error.
    * - The `db` of `once` refuses a text with any statement that begins or ends a transaction, and ignores `release`. It
-   *   also refuses a query after the handler has succeeded. Inside `join`, a `COMMIT` fails. Savepoints work in both.
+   *   also refuses a query after the handler has succeeded. A refused query fails as any other does: its promise rejects, or its
+   *   callback gets the error. Inside `join`, a `COMMIT` fails. Savepoints work in both.
    * - When a handler of `once` fails, declines a message or times out, its connection is destroyed. The handler can write
    *   nothing more, even if it keeps running.
    */

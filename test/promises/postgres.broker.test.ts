@@ -5,7 +5,7 @@ import * as api from "@opentelemetry/api"
 import { drizzle } from "drizzle-orm/node-postgres"
 import { Effect } from "effect"
 import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect, sql } from "kysely"
-import { Pool, type PoolConfig } from "pg"
+import { Pool, type PoolClient, type PoolConfig, Query } from "pg"
 import { assert, describe, expect, it, onTestFinished, vi } from "vitest"
 import {
   ClaimCheck,
@@ -161,6 +161,30 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
       assert.strictEqual(await count("pulsar_outbox"), 0)
     })
 
+    it("sends that outlive a rollback to their savepoint store nothing, and those from before it all", async () => {
+      const { client, pool } = await setUp()
+      const rolledBack = gate()
+      const encode = (text: string) => rolledBack.promise.then(() => Buffer.from(text))
+      const codec = Codec.make({ contentType: "text/plain", encode, decode: String })
+      const outbox = await client.createOutbox({ pool, topic: Topic.make("late", { codec }) })
+      await libraries[name](pool).transact(async (tx, run) => {
+        const sendMany = (value: string) =>
+          Promise.allSettled(Array.from({ length: 300 }, () => outbox.send(tx, value)))
+        const before = sendMany("before")
+        await run("SAVEPOINT a")
+        const inside = sendMany("inside")
+        await run("ROLLBACK TO a")
+        const after = sendMany("after")
+        rolledBack.resolve()
+        await Promise.all([before, after])
+        for (const outcome of await inside) assert.match(String(Object(outcome).reason), /savepoint/)
+      })
+      const { rows } = await pool.query(
+        "SELECT encode(payload, 'escape') AS value, count(*)::int FROM pulsar_outbox GROUP BY 1"
+      )
+      assert.sameDeepMembers(rows, [{ value: "before", count: 300 }, { value: "after", count: 300 }])
+    })
+
     it("a COMMIT inside join fails", async () => {
       const { count, inbox, pool } = await setUp()
       const work: Work = (tx, run) => inbox.join(tx, withId("1"), () => run(write).then(() => run("COMMIT")))
@@ -218,7 +242,9 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
       CREATE FUNCTION shout() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id = upper(NEW.id); RETURN NEW; END';
       CREATE TRIGGER shout BEFORE INSERT ON pulsar_inbox FOR EACH ROW EXECUTE FUNCTION shout()`)
     await expect(inbox.once(fail)(withId("a"), context)).rejects.toThrow("didn't insert")
-    const bare = { query: async (text: string): Promise<any> => (await pool.query(text)).rows }
+    const bare = {
+      query: async (text: string, values?: Array<unknown>): Promise<any> => (await pool.query(text, values)).rows
+    }
     await rejects(outbox.send(bare, "a"), "InvalidConfigError", /must give \{ rows \}/)
   })
 
@@ -289,7 +315,7 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     assert.strictEqual((await consumer.receive()).value, "a")
   })
 
-  it("overlapping calls give a client of pg one statement at a time, and never join its next transaction", async () => {
+  it("overlapping calls leave at most one statement in the queue of pg, and never join its next transaction", async () => {
     const { client, count, inbox, outbox, pool } = await setUp()
     const [other, db] = [await client.createOutbox({ pool, topic: textTopic() }), await pool.connect()]
     onTestFinished(() => db.release())
@@ -309,7 +335,63 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     await query("ROLLBACK; BEGIN")
     await Promise.all([late, ...sends()])
     await query("COMMIT")
-    assert.deepStrictEqual([most, await count("pulsar_outbox")], [1, 15])
+    assert.deepStrictEqual([most, await count("pulsar_outbox")], [2, 15])
+  })
+
+  it("a send that begins during another's insert doesn't survive a rollback to their savepoint", async () => {
+    const { count, outbox, pool } = await setUp()
+    await libraries.pg(pool).transact(async (tx, run) => {
+      const [db, inserting] = [tx as Queryable, gate()]
+      const query = db.query.bind(db)
+      db.query = (...args) => (args[0].startsWith("INSERT") && inserting.resolve(), query(...args))
+      await run("SAVEPOINT a")
+      const first = outbox.send(tx, "a")
+      await inserting.promise
+      await Promise.allSettled([first, outbox.send(tx, "b"), run("ROLLBACK TO a")])
+    })
+    assert.strictEqual(await count("pulsar_outbox"), 0)
+  })
+
+  it("a handler of once succeeds without a send that it has rolled back", async () => {
+    const { client, count, inbox, pool } = await setUp()
+    const ended = gate<Uint8Array>()
+    const codec = Codec.make({ contentType: "text/plain", encode: () => ended.promise, decode: String })
+    const outbox = await client.createOutbox({ pool, topic: Topic.make("late", { codec }) })
+    await inbox.once(async (_, { db }) => {
+      await db.query("SAVEPOINT a")
+      await Promise.all([outbox.send(db, "a"), fail()]).catch(() => db.query("ROLLBACK TO a"))
+      setImmediate(() => ended.resolve(Uint8Array.of(1)))
+    })(withId("1"), context)
+    assert.deepStrictEqual([await count("pulsar_outbox"), await count(inboxIds)], [0, 1])
+  })
+
+  it("both work with a client that takes one statement and only texts, as that of pg.native does", async () => {
+    const { client, count, outbox, pool, subscribe } = await setUp()
+    const connect = async () => {
+      const db = await pool.connect()
+      return {
+        query: (text: string, given?: Array<unknown>) => {
+          const values = given?.map((it) =>
+            it instanceof Uint8Array ? String(Buffer.isBuffer(it) ? it : Buffer.from(it)) : it
+          )
+          return db.query({ text, values, queryMode: "extended" } as { text: string })
+        },
+        getTypeParser: db.getTypeParser.bind(db),
+        release: db.release,
+        on: db.on.bind(db),
+        off: db.off.bind(db)
+      }
+    }
+    const inbox = await client.createInbox({ pool: { connect }, name: "native" })
+    const handle = inbox.once((_, { db }) => db.query(write))
+    for (const id of ["1", "1", "2"]) await handle(withId(id), context)
+    const caught = inbox.once((_, { db }) => Promise.resolve(db.query("SELECT 1 / 0")).catch(() => {}))
+    await rejects(caught(withId("3"), context) as Promise<void>, "NotAllowedError", /rolled back/)
+    assert.strictEqual(await count("effects"), 2)
+    const [consumer, value] = [await subscribe(), String.raw`{"path":"C:\\101"}`]
+    await inbox.once((_, { db }) => outbox.send(db, value))(withId("4"), context)
+    void outbox.relay()
+    assert.strictEqual((await consumer.receive()).value, value)
   })
 
   it("polls are hidden from an instrumented driver, and the application's calls are not", async () => {
@@ -397,12 +479,36 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     assert.throws(() => inbox.once(undefined as never), "must be a function")
   })
 
-  it("a handler's connection refuses a query after its success", async () => {
+  it("after a handler's success, its connection refuses each form of query without throwing, and can't be ended", async () => {
+    const { count, inbox, pool } = await setUp()
+    let late!: PoolClient
+    await inbox.once((_, { db }) => void (late = db))(withId("1"), context)
+    const forms: ReadonlyArray<(done: (error: unknown) => void) => unknown> = [
+      (done) => late.query(write).catch(done),
+      (done) => late.query(write, done),
+      (done) => late.query(write, [], done),
+      (done) => late.query({ text: write, callback: done } as never),
+      (done) => late.query(new Query(write)).on("error", done),
+      (done) => late.query(new Query(write) as never, done)
+    ]
+    for (const form of forms) {
+      const failed = gate<unknown>()
+      form(failed.resolve)
+      assert.include(String(await failed.promise), "await each query")
+    }
+    const { totalCount } = pool
+    await Promise.all([late.end(), new Promise((resolve) => late.end(resolve))])
+    assert.deepStrictEqual([pool.totalCount, await count("effects"), await count(inboxIds)], [totalCount, 0, 1])
+  })
+
+  it("a handler's refused ROLLBACK rejects, and fails the handler even if it is caught", async () => {
     const { count, inbox } = await setUp()
-    let late = (): unknown => undefined
-    await inbox.once((_, { db }) => void (late = () => db.query(write)))(withId("1"), context)
-    assert.throws(late, "await each query")
-    assert.deepStrictEqual([await count("effects"), await count(inboxIds)], [0, 1])
+    const errors: Array<unknown> = []
+    const caught = inbox.once((_, { db }) =>
+      db.query(write).then(() => db.query("ROLLBACK").catch((it) => errors.push(it)))
+    )
+    await rejects(caught(withId("1"), context) as Promise<void>, "NotAllowedError", /use inbox.join/)
+    assert.deepStrictEqual([errors.length, await count("effects")], [1, 0])
   })
 
   it("a handler's transaction waits for an outbox's send that it hasn't awaited, and fails with it", async () => {

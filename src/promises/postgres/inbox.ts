@@ -3,15 +3,14 @@
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
-import { setImmediate } from "node:timers/promises"
 import type { Message } from "../../Message.ts"
-import { invalidConfig, notAllowed } from "../../PulsarError.ts"
-import { controlsTransaction } from "../../Sql/transactionControl.ts"
+import { invalidConfig } from "../../PulsarError.ts"
 import * as Core from "../../SqlInbox.ts"
 import { BorrowForSeveral } from "../../SqlInbox/commitGuard.ts"
 import type { Handler, HandlerContext } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
 import { type Call, fromAsync } from "../userCode.ts"
+import { LentConnection } from "./lentConnection.ts"
 import {
   borrowFrom,
   joining,
@@ -20,9 +19,7 @@ import {
   type OwnConnection,
   type Pool,
   type PooledConnection,
-  type Queryable,
   type SqlTransaction,
-  unfinishedSends,
   withPlainErrors
 } from "./pool.ts"
 
@@ -39,28 +36,6 @@ export type InboxHandler<Input, Db> = (input: Input, context: HandlerContext & {
 export const openInbox = <A>(options: InboxOptions<A>) => {
   const { pool, ...rest } = { ...options }
   return openOnPool("createInbox", pool, Effect.provideService(Core.make<A>(rest), BorrowForSeveral, borrowFrom(pool)))
-}
-
-/**
- * The connection for a handler. Its own COMMIT or `release` would store the message's id without the rest of its writes. After its success, a
- * query would commit by itself, or join another message's transaction.
- */
-const lend = (db: Queryable, hasSucceeded: () => boolean, sends: Set<Promise<unknown>>): unknown => {
-  const query = (...args: Parameters<Queryable["query"]>) => {
-    if (hasSucceeded()) {
-      throw notAllowed("inbox", "the handler of once has ended, and so has its transaction; await each query")
-    }
-    if (!controlsTransaction(String(Object(args[0]).text ?? args[0]))) return db.query(...args)
-    throw notAllowed("inbox", "a handler of once is in a transaction already; for one of your own, use inbox.join")
-  }
-  const own = { query, release: () => {}, [unfinishedSends]: sends }
-  return new Proxy(db, { get: (_, name) => Reflect.get(Object.hasOwn(own, name) ? own : db, name) })
-}
-
-/** The turn of the event loop lets a caller of these sends begin its next one. */
-const afterAll = async (sends: ReadonlySet<Promise<unknown>>): Promise<void> => {
-  await Promise.all(sends)
-  await setImmediate()
 }
 
 /** A private field would be out of reach for a proxy of the context, or an object that derives from it. */
@@ -143,18 +118,9 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
       const handle = this.#core.onceAll((fresh: typeof messages) =>
         Effect.withFiber((fiber) => {
           const { db } = Context.getUnsafe(fiber.context, this.#sql.transactionService)[0] as OwnConnection
-          let hasSucceeded = false
-          const sends = new Set<Promise<unknown>>()
-          const called = fromAsync(
-            (call) => handler(fresh, new InboxContext(call, lend(db, () => hasSucceeded, sends) as Db)),
-            context?.attempt
-          )
-          // A send that the handler hasn't awaited belongs to its transaction. Without it, the message would count as handled.
-          const finish = (): Effect.Effect<unknown, unknown> =>
-            sends.size === 0
-              ? Effect.succeed(hasSucceeded = true)
-              : Effect.flatMap(fromAsync(() => afterAll(sends)), finish)
-          return Effect.flatMap(called, finish)
+          const lent = new LentConnection(db)
+          const called = fromAsync((call) => handler(fresh, new InboxContext(call, lent.db as Db)), context?.attempt)
+          return Effect.flatMap(called, () => lent.end())
         })
       )
       return this.#life.interruptibly("inbox", withPlainErrors("inbox", handle(messages)), context?.signal)
