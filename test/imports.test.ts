@@ -68,7 +68,7 @@ describe("imports", () => {
 
   it("imports within a consumer's session point only to lower parts", () => {
     const order = [
-      "session positionQuestions subscribing brokerEvents repositioning segments end epochs settling receiving watch chunks",
+      "session positionQuestions subscribing brokerEvents repositioning segments end epochs withdrawal settling receiving watch chunks",
       "redelivering acknowledging flow sessionComponent subscription interfaces position timers component"
     ].join(" ").split(" ")
     const partOf = (file: string) => order.indexOf(/^Consumer\/session\/(\w+)/.exec(file)?.[1] ?? "")

@@ -115,6 +115,67 @@ export const newest = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(store.writes, ["a1", "a2"])
       }))
 
+    test("a lone worker's promise runs on through an unload, and its key still ends on the newest message", (broker) =>
+      Effect.gen(function*() {
+        const [topic, store] = [textTopic(), upsert()]
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })
+        const [first, calls] = [Promise.withResolvers<void>(), [] as Array<string>]
+        const save = async (value: string) => {
+          if (calls.push(value) === 1) await first.promise
+          store.writes.push(value)
+        }
+        yield* Effect.forkScoped(consumer.run(({ value }) => Effect.tryPromise(() => save(value)), { concurrency: 2 }))
+        const producer = yield* Producer.make({ topic })
+        yield* producer.sendAll(["a1", "a2"], byKey)
+        yield* eventually("the first call", () => calls.length === 1)
+        yield* Effect.promise(() => broker.unload(topic.name))
+        yield* Effect.andThen(producer.send("b1", { key: "b" }), store.until("b1"))
+        first.resolve()
+        yield* Effect.andThen(store.until("a1", 2), store.until("a2"))
+        assert.deepStrictEqual(store.writes, ["b1", "a1", "a1", "a2"])
+      }))
+
+    test("an Exclusive worker that is cut off doesn't overwrite the values of its replacement", (broker) =>
+      Effect.gen(function*() {
+        const [topic, store] = [textTopic(), upsert()]
+        const options = { topic, subscription: "s" } as const
+        const { consumer, proxy } = yield* behindProxy(broker, options)
+        const old = hangingOnce(store.handler)
+        yield* Effect.forkScoped(consumer.run(old.handler))
+        const producer = yield* Producer.make({ topic })
+        yield* Effect.andThen(producer.sendAll(["a1", "b1", "b2"], byKey), old.begun)
+        yield* eventually("the queue", consumer.permits, ([{ queued }]) => queued === 2)
+
+        yield* Effect.promise(() => proxy.set("hanging up"))
+        yield* eventually("the cut", () => broker.clients(topic.name), ({ consumers }) => consumers === 0)
+        yield* Effect.forkScoped((yield* Consumer.make(options)).run(store.handler))
+        yield* Effect.all([old.interrupted, store.until("b2"), allAcked(broker, topic.name)])
+        assert.deepStrictEqual(store.writes, ["a1", "b1", "b2"])
+      }))
+
+    test("on Key_Shared, redeliverUnacknowledged after a join leaves no key on an old message", (broker) =>
+      Effect.gen(function*() {
+        const [topic, store] = [textTopic(), upsert()]
+        const options = { topic, subscription: "s", type: "keyShared" } as const
+        const keys = [..."abcdefghijklmnop"]
+        const consumer = yield* Consumer.make(options)
+        const mayEnd = yield* Deferred.make<void>()
+        let calls = 0
+        const slowAtFirst = (message: { readonly value: string }) =>
+          Effect.andThen(calls++ < keys.length ? Deferred.await(mayEnd) : Effect.void, () => store.handler(message))
+        yield* Effect.forkScoped(consumer.run(slowAtFirst, { concurrency: 2 * keys.length }))
+        const producer = yield* Producer.make({ topic })
+        yield* producer.sendAll(keys.map((key) => `${key}1`), byKey)
+        yield* eventually("the handlers", () => calls === keys.length)
+
+        yield* Effect.forkScoped((yield* Consumer.make(options)).run(store.handler))
+        yield* consumer.redeliverUnacknowledged
+        yield* producer.sendAll(keys.map((key) => `${key}2`), byKey)
+        yield* Effect.forEach(keys, (key) => store.until(`${key}2`))
+        yield* Effect.andThen(Deferred.succeed(mayEnd, undefined), allAcked(broker, topic.name))
+        assert.deepStrictEqual(keys.map(store.lastOf), keys.map((key) => `${key}2`))
+      }))
+
     test("on Key_Shared, a consumer that was cut off doesn't free the key of its peer's copy", (broker) =>
       Effect.gen(function*() {
         const [topic, store] = [textTopic(), upsert()]

@@ -1,8 +1,9 @@
 /** Each test names the function of `src/internal/effectInternals.ts` that must change with a new version of Effect. */
 import { assert, describe, it } from "@effect/vitest"
-import { Context, Effect, Exit, Metric, Ref, Schema, SchemaAST } from "effect"
+import { Context, Effect, Exit, Metric, Ref, Schema, SchemaAST, Tracer } from "effect"
 import { HttpServerRequest } from "effect/http"
 import { KeyValueStore } from "effect/persistence"
+import { build } from "rolldown"
 import { fillsAbsent, membersOf, propertiesOf } from "../../src/Codec/effectSchema/members.ts"
 import {
   builtInNameOf,
@@ -13,9 +14,11 @@ import {
   serverRequestTypeId,
   serviceKeys,
   setUnsafe,
-  updaterOf
+  updaterOf,
+  watchingPromises
 } from "../../src/internal/effectInternals.ts"
 import { unwrapUnknown } from "../../src/internal/unwrapUnknown.ts"
+import { abandonedBy } from "./abandonedPromises.ts"
 
 describe("src/internal/effectInternals.ts still fits this version of Effect", () => {
   it("immediateExit: a finished effect is its own Exit, and only a success has the tag Success", () => {
@@ -28,6 +31,29 @@ describe("src/internal/effectInternals.ts still fits this version of Effect", ()
   it("isEffect: every effect has the type id as a property", () => {
     const values = [Effect.void, Effect.sync(() => 1), Effect.gen(function*() {}), Exit.fail(1), {}, null, 1]
     assert.deepStrictEqual(values.map(isEffect), values.map(Effect.isEffect))
+  })
+
+  const reported = { promise: true, tryPromise: true, withSignal: true, callback: false, never: false }
+
+  it("watchingPromises: a promise's operation has a register, which its source tells from a callback's", async () => {
+    assert.deepStrictEqual(await abandonedBy(), reported)
+  })
+
+  it("watchingPromises: that also holds in a minified bundle", async () => {
+    const { output: [{ code }] } = await build({
+      input: `${import.meta.dirname}/abandonedPromises.ts`,
+      platform: "node",
+      write: false,
+      output: { minify: true }
+    })
+    const bundle = await import(`data:text/javascript;base64,${Buffer.from(code).toString("base64")}`)
+    assert.deepStrictEqual(await bundle.abandonedBy(), reported)
+  })
+
+  it("watchingPromises: an operation with other fields passes unchanged", () => {
+    const unknown = { args: [() => {}], "~effect/Effect/evaluate": () => "evaluated" }
+    const { context } = watchingPromises(Tracer.nativeTracer, () => assert.fail())
+    assert.strictEqual(context!(unknown, Effect.runFork(Effect.void)), "evaluated")
   })
 
   it("setUnsafe: a Ref keeps its value in a MutableRef", () => {

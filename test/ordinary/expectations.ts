@@ -25,21 +25,6 @@ export const bounds: ReadonlyArray<Bound> = [
 
 /** Whoever mends one of these faults deletes its entry. */
 export const expectedFailures: ReadonlyArray<ExpectedFailure> = [
-  {
-    name: "the promise of an interrupted Effect handler runs on",
-    cells: cellsOf(["projector", "timedProjector"], ["unload", "cut"]),
-    counts: ["staleKeys", "overlaps"]
-  },
-  {
-    name: "a long job runs beside itself",
-    cells: cellsOf(["longJobs"], ["unload", "cut", "brokerRestart"]),
-    counts: ["overlaps"]
-  },
-  {
-    name: "a cut-off Exclusive worker overwrites its replacement's values",
-    cells: ["exclusiveWithStandby/cut"],
-    counts: ["staleKeys", "overlaps"]
-  },
   { name: "retry turns an outage into dead letters", cells: ["retrying/outage"], counts: ["deadLetters"] },
   { name: "due messages take every turn on Shared", cells: ["throttled/deadTarget"], counts: ["waiting"] },
   { name: "one full quota stops all tenants", cells: ["fanOut/deadTarget"], counts: ["waiting"] },

@@ -22,6 +22,8 @@ interface AttemptNotes {
   isRolledBack?: boolean
   /** The handler's error, for the properties of a dead letter. */
   error?: unknown
+  /** Whether a withdrawal has interrupted the attempt before this one, so that this one goes on through a possible loss. */
+  isSpared?: boolean
 }
 
 const byMessage = new WeakMap<object, AttemptNotes>()
@@ -50,5 +52,7 @@ export const noteRefusal = (messages: Iterable<object>, refusal: PulsarError): P
 
 export const refusalAmong = (messages: ReadonlyArray<object>): PulsarError | undefined =>
   messages.map((message) => notesOf(message)?.refusal).find((refusal) => refusal !== undefined)
+
+export const noteSpared = (message: object): void => note([message], { isSpared: true })
 
 export const noteError = (messages: Iterable<object>, error: unknown): void => note(messages, { error })

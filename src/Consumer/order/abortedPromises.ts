@@ -1,32 +1,95 @@
-/** Limits how long the promise of a handler can hold its keys after its signal has aborted. */
+/**
+ * Lets a promise that an interrupted handler has left running hold the handler's keys, and decides for how long.
+ *
+ * A withdrawal must not change what a handler can do. One without a time limit would have kept its keys until its end, so its promise does
+ * too. Any other promise has a minute.
+ */
 import * as Effect from "effect/Effect"
-import type { Envelope } from "../../Message.ts"
+import type { Code } from "../../Warnings/codes.ts"
 import { aboutMessage, logWarning } from "../../Warnings/log.ts"
-import type { ConsumerSession } from "../session/interfaces.ts"
+import { type EntryMessage, stateOf } from "../messages/deliveredEntry.ts"
+import { State } from "../messages/messageState.ts"
 import type { Timers } from "../timers.ts"
+import type { Attempts } from "./attempts.ts"
+import type { Places } from "./places.ts"
+import type { Ticket } from "./ticket.ts"
 
-const shortestWaitMillis = 60_000
+const minute = 60_000
 
-/** Resolves when the promise has settled, or when the consumer no longer waits for it. */
-export const settledOrAbandoned = (
-  running: PromiseLike<unknown>,
-  timeoutMillis: number,
-  message: Envelope,
-  timers: Timers
-): Promise<void> => {
-  const { promise, resolve } = Promise.withResolvers<void>()
-  const millis = Math.max(shortestWaitMillis, timeoutMillis)
-  const { subscription } = (message.received.session as ConsumerSession).settings.subscribe
-  const { messageId, topic } = message
-  const text =
-    `${topic}: the handler of message ${messageId} still runs ${millis / 1000} s after its signal aborted, ` +
-    "so its key goes on without it, and it may still write out of order; pass its signal to what it awaits"
-  const warning = aboutMessage(logWarning("handler_abandoned", topic, text), { messageId, subscription, topic })
-  const waiting = timers.runUntilStopped(Effect.delay(Effect.andThen(Effect.sync(resolve), warning), millis))
-  const end = () => {
-    waiting.interruptUnsafe()
-    resolve()
+interface Deps {
+  readonly attempts: Attempts
+  readonly places: Places
+  readonly timers: Timers
+}
+
+const isWithdrawn = (message: EntryMessage): boolean => stateOf(message) === State.withdrawn
+
+export class AbortedPromises {
+  private readonly deps: Deps
+
+  constructor(deps: Deps) {
+    this.deps = deps
   }
-  running.then(end, end)
-  return promise
+
+  /**
+   * Holds the keys of an aborted call, whatever becomes of its messages. `timeoutMillis` is the handler's time limit. It is 0 if that is
+   * not known, and undefined if there is none.
+   */
+  hold(messages: ReadonlyArray<EntryMessage>, running: PromiseLike<unknown>, timeoutMillis: number | undefined): void {
+    const { attempts, places } = this.deps
+    let ended: Promise<void> | undefined
+    for (const message of messages) {
+      const ticket = attempts.ticketIfLate(message) ?? places.ticketOf(message.received, message.batchIndex)
+      if (ticket?.lane === undefined) continue
+      const hasLimit = timeoutMillis !== undefined || ticket.session.settings.ackTimeoutOf !== undefined
+      ended ??= !hasLimit && messages.some(isWithdrawn)
+        ? this.settled(running, ticket)
+        : this.settledOrAbandoned(running, ticket, Math.max(minute, timeoutMillis ?? 0))
+      attempts.awaitPromise(message, ticket, ended, () => ticket.isOver ? places.finish(ticket) : places.offer(ticket))
+    }
+  }
+
+  /** The promises for which the worker of a withdrawn call must wait. Otherwise each withdrawal would raise the real concurrency. */
+  ofWithdrawn(messages: ReadonlyArray<EntryMessage>): ReadonlyArray<Promise<void>> {
+    return messages.filter(isWithdrawn).flatMap((message) => this.deps.attempts.promisesOf(message))
+  }
+
+  private settled(running: PromiseLike<unknown>, ticket: Ticket): Promise<void> {
+    const advice =
+      "so it keeps its key and its worker until its promise settles; pass its signal to what it awaits, and " +
+      "limit it with Effect.timeout (with promises, the option timeout)"
+    return this.watch(running, minute, () => warning("handler_stalled", ticket, minute, advice))
+  }
+
+  private settledOrAbandoned(running: PromiseLike<unknown>, ticket: Ticket, millis: number): Promise<void> {
+    const advice =
+      "so its key goes on without it, and it may still write out of order; pass its signal to what it awaits"
+    return this.watch(
+      running,
+      millis,
+      (giveUp) => Effect.andThen(giveUp, warning("handler_abandoned", ticket, millis, advice))
+    )
+  }
+
+  /** Resolves when the promise has settled, or when `onOverdue` gives up on it. */
+  private watch(
+    running: PromiseLike<unknown>,
+    millis: number,
+    onOverdue: (giveUp: Effect.Effect<void>) => Effect.Effect<void>
+  ): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const waiting = this.deps.timers.runUntilStopped(Effect.delay(onOverdue(Effect.sync(resolve)), millis))
+    const end = () => {
+      waiting.interruptUnsafe()
+      resolve()
+    }
+    running.then(end, end)
+    return promise
+  }
+}
+
+const warning = (code: Code, { message: { messageId, topic }, session }: Ticket, millis: number, advice: string) => {
+  const { subscription } = session.settings.subscribe
+  const text = `${topic}: the handler of message ${messageId} still runs ${millis / 1000} s after its signal aborted, `
+  return aboutMessage(logWarning(code, topic, text + advice), { messageId, subscription, topic })
 }

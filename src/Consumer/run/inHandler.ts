@@ -6,6 +6,11 @@ import { type AsyncContext, captureAsyncContext } from "../../internal/asyncCont
 
 export const InHandler = Context.Reference<boolean>("effect-pulsar/InHandler", { defaultValue: () => false })
 
+/** Whether a loop's handler itself reports the promise that it leaves running at an interruption, as those of the promises API do. */
+export const ReportsPromises = Context.Reference<boolean>("effect-pulsar/ReportsPromises", {
+  defaultValue: () => false
+})
+
 const inAsyncHandler = new AsyncLocalStorage<true>()
 
 /**

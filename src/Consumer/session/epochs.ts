@@ -1,6 +1,6 @@
 /**
  * Begins a session's epochs. In a new epoch the broker redelivers everything unacknowledged, so the session drops its queued
- * messages, its chunks and its nacks.
+ * messages, its chunks and its nacks. Each epoch names its cause, by which `withdrawal.ts` decides about the running handlers.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -21,6 +21,7 @@ import type { SessionBuffer } from "./flow/sessionBuffer.ts"
 import type { EntryReader } from "./receiving/entryReader.ts"
 import type { Redelivery } from "./redelivering/redelivery.ts"
 import { SessionComponent } from "./sessionComponent.ts"
+import type { EpochCause, Withdrawal } from "./withdrawal.ts"
 
 interface Deps {
   readonly ackSender: AckSender
@@ -29,14 +30,24 @@ interface Deps {
   readonly entryReader: EntryReader
   readonly shared: SharedChunks | undefined
   readonly delivered: DeliveryList
+  readonly withdrawal: Withdrawal
   readonly onRedelivery: () => void
+}
+
+/** Who wants all unacknowledged messages again: the application, or the session itself. */
+type Request = Extract<EpochCause, "redelivery" | "resubscribe">
+
+interface Resubscribing {
+  readonly cause?: Request
+  readonly earlier?: MessageId.EntryId
+  readonly mark?: MessageId.EntryId | undefined
 }
 
 const byPosition = (a: Envelope, b: Envelope): number => MessageId.Order(a.messageId, b.messageId)
 
 export class Epochs extends SessionComponent<Deps> {
-  /** Whether a redelivery of all messages was requested while a SEEK was in flight. The end of that seek clears it. */
-  private isRedeliveryDeferred = false
+  /** The redelivery of all messages that was requested while a SEEK was in flight. The end of that seek clears it. */
+  private deferred: Request | undefined
   /** How many calls of `goBack` wait for the broker's answer. */
   private pendingGoBacks = 0
 
@@ -46,7 +57,7 @@ export class Epochs extends SessionComponent<Deps> {
   }
 
   /** Starts a new epoch. Drops and returns the undelivered messages, and frees their permits. */
-  begin(hasMoved = this.deps.buffer.hasMoved, keepsQueue = false): ReadonlyArray<Undecoded> {
+  begin(cause: EpochCause, hasMoved = this.deps.buffer.hasMoved, keepsQueue = false): ReadonlyArray<Undecoded> {
     const { ackSender, buffer, entryReader, position, redelivery, stats } = this.deps
     position.epoch++
     stats.unsettled = 0
@@ -59,6 +70,7 @@ export class Epochs extends SessionComponent<Deps> {
     ackSender.forgetEpoch(position.cursor.furthest)
     entryReader.forgetEpoch()
     this.deps.subscription.role.endDoubt()
+    this.deps.withdrawal.follow(cause)
     return forgotten
   }
 
@@ -66,7 +78,7 @@ export class Epochs extends SessionComponent<Deps> {
    * Drops the undelivered messages before a resubscribe. A reader keeps its queue, because no cursor stops the broker from deleting
    * those messages. Returns the entry at which a non-durable subscription must start.
    */
-  beginForSubscribe(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
+  beginForSubscribe(cause: EpochCause, earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
     const { buffer, entryReader, position: { continuity, cursor, isMoving, reader } } = this.deps
     // Chunks from before a seek are void.
     const firstUnfinished = isMoving ? undefined : entryReader.firstUnfinished
@@ -77,7 +89,7 @@ export class Epochs extends SessionComponent<Deps> {
     continuity.onReached(cursor.furthest)
     const keepsQueue = !buffer.isSetAside &&
       reader?.cursor.keepsQueue(buffer.gatheredFrom.concat(unfinished ?? [])) === true
-    const forgotten = this.begin(buffer.hasMoved, keepsQueue)
+    const forgotten = this.begin(cause, buffer.hasMoved, keepsQueue)
     // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
     // put them back. Nor at void ones, which would undo the seek.
     const again = forgotten.filter((message) => !isFinal(stateOf(message)))
@@ -99,21 +111,23 @@ export class Epochs extends SessionComponent<Deps> {
   }
 
   /** Requests redelivery of all unacknowledged messages, queued ones included. */
-  redeliverAll(): void {
+  redeliverAll(cause: Request = "resubscribe"): void {
     const { ackSender, entryReader, position, position: { cursor }, redelivery, subscription } = this.deps
     const { connection } = subscription
     if (!this.settings.isPersistent) return
     // The broker's backlog lacks these entries, so the topic may have ended without them.
     if (subscription.role.current !== "passive" && cursor.isPastUnacknowledged) this.deps.onRedelivery()
-    if (connection === undefined) return this.redeliverAfterReconnect()
-    if (this.settings.singleActive) return position.passesUnsettled ? this.goBack(connection) : this.resubscribe()
+    if (connection === undefined) return this.redeliverAfterReconnect(cause)
+    if (this.settings.singleActive) {
+      return position.passesUnsettled ? this.goBack(connection) : this.resubscribe({ cause })
+    }
     ackSender.stopWaiting()
     ackSender.flush()
     // Send the redelivery request before `begin` grants new permits. Otherwise messages sent for those permits would be
     // redelivered too.
     subscription.redeliverAll(connection)
     const unfinished = entryReader.firstUnfinished
-    const forgotten = this.begin()
+    const forgotten = this.begin(cause)
     // Remember the dropped entries. If the connection is lost before they are redelivered, the broker forgets the non-durable
     // subscription, and the next subscribe must start at them.
     cursor.want(forgotten.flatMap(({ received }) => received.entries))
@@ -132,18 +146,18 @@ export class Epochs extends SessionComponent<Deps> {
   redeliverAfter(millis: number): void {
     const { buffer, subscription, timers } = this.deps
     buffer.pausedUntil = timers.now + millis
-    if (subscription.connection === undefined) this.beginForSubscribe()
+    if (subscription.connection === undefined) this.beginForSubscribe("resubscribe")
     else this.resubscribe()
   }
 
-  private redeliverAfterReconnect(): void {
+  private redeliverAfterReconnect(cause: Request = "resubscribe"): void {
     const { position, position: { moves }, subscription } = this.deps
     if (position.passesUnsettled) {
       // A non-durable subscription resumes after the messages that the application holds, so the request must outlast the outage.
       subscription.whenPositioned(() => position.moves === moves && this.redeliverAll())
     } else if (this.settings.singleActive) {
       // The next subscribe brings everything again. The queued messages would overtake the earlier ones until then.
-      this.beginForSubscribe()
+      this.beginForSubscribe(cause)
     }
   }
 
@@ -177,23 +191,23 @@ export class Epochs extends SessionComponent<Deps> {
    * REDELIVER_UNACKNOWLEDGED_MESSAGES the broker continues a read in flight, and so reorders or skips messages (seen on
    * 4.0.8). It discards a read for a closed consumer. This can go when all supported brokers discard it at that command too.
    */
-  resubscribe({ earlier, mark }: { earlier?: MessageId.EntryId; mark?: MessageId.EntryId | undefined } = {}): void {
+  resubscribe({ cause = "resubscribe", earlier, mark }: Resubscribing = {}): void {
     const { ackSender, position: { cursor }, redelivery, subscription, subscription: { connection } } = this.deps
     if (connection === undefined) return
     // Postpone the redelivery during a seek. A successful seek makes it unnecessary, and after a failed seek it is requested
     // again.
     if (subscription.isSeeking) {
-      this.isRedeliveryDeferred = true
+      if (this.deferred !== "redelivery") this.deferred = cause
       return
     }
     ackSender.flush()
     // An inactive Failover consumer need not resubscribe, because the active consumer gets all messages.
     if (subscription.role.current === "passive") {
       if (cursor.wantedBeforeStart.length > 0) redelivery.onOutOfReach()
-      return void this.begin()
+      return void this.begin(cause)
     }
     subscription.leave()
-    this.beginForSubscribe(earlier)
+    this.beginForSubscribe(cause, earlier)
     // The reader goes back for the first chunks of a message. Drop the pending acknowledgements, because they may cover those
     // chunks.
     if (earlier !== undefined) ackSender.void()
@@ -213,7 +227,7 @@ export class Epochs extends SessionComponent<Deps> {
   }
 
   onSeekEnded(hasFailed: boolean): void {
-    if (this.isRedeliveryDeferred && hasFailed) this.redeliverAll()
-    this.isRedeliveryDeferred = false
+    if (this.deferred !== undefined && hasFailed) this.redeliverAll(this.deferred)
+    this.deferred = undefined
   }
 }

@@ -89,8 +89,8 @@ export interface Settling {
   declineId(id: MessageId): void
   acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId): AckWait | void
   flushAcks(): void
-  /** With `isAttempt`, it raises the redelivery count of the messages that the application has. */
-  redeliverAll(isAttempt?: boolean): void
+  /** The application's own call raises the redelivery count of the messages that it has, and interrupts its ordered handlers. */
+  redeliverAll(isByApplication?: boolean): void
   redeliverAfter(millis: number): void
 }
 

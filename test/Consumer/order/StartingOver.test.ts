@@ -30,7 +30,30 @@ const start = Effect.fnUntraced(function*(options: Partial<Consumer.Options<stri
   }
 })
 
-describe.each(["failover", "keyShared"] as const)("on %s", (type) => {
+describe.each(["exclusive", "failover", "keyShared"] as const)("on %s", (type) => {
+  it.effect("redeliverUnacknowledged interrupts a handler once, so a timer that calls it lets a long job end", () =>
+    Effect.gen(function*() {
+      const { backlog, consumer, log, send, slow } = yield* start({ type })
+      send("a1")
+      yield* Effect.andThen(Effect.forkScoped(consumer.run(slow)), after(1000))
+      yield* Effect.repeat(Effect.andThen(consumer.redeliverUnacknowledged, after(3000, 12)), { times: 4 })
+      same([log(), backlog()], ["+a1 !a1 +a1 -a1", 0])
+    }))
+
+  it.effect.each(["fails", "is cut off and fails"])(
+    "only the very next attempt is spared, if that %s",
+    (fate) =>
+      Effect.gen(function*() {
+        const { consumer, cut, log, send, slow } = yield* start({ type, nackDelay: 0 })
+        send("a1")
+        yield* Effect.forkScoped(
+          consumer.run((message) => Effect.andThen(slow(message), Effect.fail("down")), { drainTimeout: 0 })
+        )
+        yield* Effect.all([after(1000), cut, fate === "fails" ? after(3000, 3) : cut, after(6000, 6), cut])
+        same(log(), "+a1 !a1 +a1 -a1 +a1 !a1 +a1")
+      })
+  )
+
   for (const trouble of ["cut", "unload"] as const) {
     it.effect(`a ${trouble} interrupts a handler once, which uses no attempt and calls no onFailure`, () =>
       Effect.gen(function*() {
@@ -117,6 +140,16 @@ describe("a takeover", () => {
       same(log(), "+a1 !a1 +a1 !a1")
     }))
 
+  it.effect("interrupts a spared handler whose consumer comes back as the standby", () =>
+    Effect.gen(function*() {
+      const { broker, consumer, cut, log, send, slow, takeOver } = yield* start({ type: "failover" })
+      send("a1")
+      yield* Effect.all([Effect.forkScoped(consumer.run(slow)), after(1000), cut])
+      broker.on("SUBSCRIBE", 1, TestBroker.delay(4000))
+      yield* Effect.all([cut, takeOver, after(2000, 4)])
+      same(log(), "+a1 !a1 +a1 !a1")
+    }))
+
   it.effect("doesn't use up the one interruption by a cut", () =>
     Effect.gen(function*() {
       const { consumer, cut, log, send, slow, takeOver } = yield* start({ type: "failover" })
@@ -194,12 +227,26 @@ it.effect("on Key_Shared a cut repeats no finished message of a half-done batch 
   }))
 
 describe("on Exclusive", () => {
-  it.effect("a cut interrupts nothing, if the broker still has all that it has confirmed", () =>
+  it.effect("a consumer that is cut off stops at once, because another may take the subscription", () =>
     Effect.gen(function*() {
-      const { backlog, consumer, cut, log, send, slow } = yield* start({})
-      send("a1", "a2")
-      yield* Effect.all([Effect.forkScoped(consumer.run(slow)), after(11_000, 11), cut, after(20_000, 20)])
-      same([log(), backlog()], ["+a1 -a1 +a2 -a2", 0])
+      const { broker, consumer, cut, log, send, slow } = yield* start({})
+      send("a1", "a2", "b1")
+      yield* Effect.andThen(Effect.forkScoped(consumer.run(slow)), after(1000))
+      broker.on("SUBSCRIBE", "always", TestBroker.replyError("ConsumerBusy"))
+      yield* Effect.andThen(cut, after(30_000, 6))
+      same(log(), "+a1 !a1")
+    }))
+
+  it.effect("a handler goes on while its consumer subscribes again by itself, unless the broker refuses that", () =>
+    Effect.gen(function*() {
+      const { broker, consumer, log, send, slow } = yield* start({ nackDelay: 0 })
+      const nackOne = Effect.andThen(Effect.flatMap(consumer.receive, consumer.nack), after(1000, 4))
+      send("a1", "-1")
+      yield* Effect.all([Effect.forkScoped(consumer.run(slow)), after(1000), nackOne])
+      same(log(), "+a1")
+      broker.on("SUBSCRIBE", "always", TestBroker.replyError("ConsumerBusy"))
+      yield* nackOne
+      same(log(), "+a1 !a1")
     }))
 
   it.effect("a batch that ends during an unload comes again with the later entries", () =>

@@ -133,6 +133,11 @@ export class SessionPosition {
     return isPersistent && epoch <= this.lostEpoch
   }
 
+  /** Whether the broker may have taken away the messages of the current epoch. */
+  get isCutOff(): boolean {
+    return this.isTakenAway(this.epoch)
+  }
+
   isCurrent(epoch: number | undefined): boolean {
     return epoch === this.epoch
   }
