@@ -106,7 +106,8 @@ export interface BatchOptions {
   readonly byKey?: boolean | undefined
   /**
    * Lets messages with different keys share a batch, which is faster and compresses better. **Set it only for a topic without
-   * Key_Shared subscriptions**, which would give one key to several consumers. Default `false`.
+   * Key_Shared subscriptions**, which would give one key to several consumers. And while a failed message holds its key in such a batch,
+   * its consumer keeps all later acknowledgements waiting. Default `false`.
    *
    * It has no effect on a scalable topic, where the keys of one bucket always share batches.
    */

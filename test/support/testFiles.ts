@@ -79,6 +79,8 @@ export const costly = [
   "test/model/",
   "test/progress/poolsAndSpools.test.ts",
   "test/sweep/sweep.test.ts",
+  // It takes two million entries.
+  "test/Consumer/order/ManyWaiting.test.ts",
   // Other files cover their subjects at a lower cost.
   "test/ClaimCheck/s3.broker.test.ts",
   "test/Consumer/Memory.test.ts",

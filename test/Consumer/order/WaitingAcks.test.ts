@@ -5,9 +5,11 @@ import * as Codec from "../../../src/Codec.ts"
 import type * as Consumer from "../../../src/Consumer.ts"
 import { WaitingAcks } from "../../../src/Consumer/session/acknowledging/waitingAcks.ts"
 import type { Message } from "../../../src/Message.ts"
+import { type EntryId, MessageId } from "../../../src/MessageId.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import * as Topic from "../../../src/Topic.ts"
 import { batchBody } from "../../support/consuming.ts"
+import { stepUntil } from "../../support/eventually.ts"
 import { unloadWithoutAckSets } from "../../support/forgetfulBroker.ts"
 import { logs } from "../../support/logs.ts"
 import { topicName } from "../../support/memoryClient.ts"
@@ -166,30 +168,33 @@ describe.each([[0, 1], [1, 2]])(
   }
 )
 
+/** On Exclusive, the nack of a message that no loop has makes the consumer subscribe again. */
+const nackOther = (consumer: Consumer.Consumer<string>, { entryId, ledgerId }: EntryId) =>
+  consumer.nack(new MessageId(ledgerId, entryId, -1, -1, 0, undefined, undefined))
+
 it.effect("a resubscribe on Exclusive repeats nothing, and the entries still wait", () =>
   Effect.gen(function*() {
-    const { backlog, broker, handled, mend, run, send, sendBatch } = yield* start()
+    const { backlog, broker, handled, mend, plain, run, send, sendBatch } = yield* start()
+    const other = plain("b1")
     sendBatch("x1", "a1")
     send("a2")
     const { consumer } = yield* Effect.tap(run(), after(500))
-    yield* Effect.andThen(consumer.redeliverUnacknowledged, after(500))
-    broker.dropConnections()
-    yield* after(2000, 4)
-    same([handled(), backlog()], ["a1 a2", 2])
+    yield* Effect.andThen(nackOther(consumer, other), after(2000, 4))
+    same([handled(), backlog(), broker.commands.filter((it) => it.command.closeConsumer).length], ["b1 a1 a2", 2, 1])
     yield* mend
-    same([handled(), backlog()], ["a1 a2 x1", 0])
+    same([handled(), backlog()], ["b1 a1 a2 x1", 0])
   }))
 
-it.effect("the wait ends if the batch doesn't come again after a reconnect", () =>
+it.effect("the wait ends if the batch doesn't come again after a resubscribe", () =>
   Effect.gen(function*() {
-    const { backlog, broker, handled, run, send, sendBatch } = yield* start()
+    const { backlog, broker, handled, plain, run, send, sendBatch } = yield* start()
+    const other = plain("b1")
     sendBatch("x1", "a1")
     send("a2")
-    yield* Effect.andThen(run(), after(500))
-    broker.dropConnections()
-    broker.broker.cluster.topics.get(topicName)!.subscriptions.get("s")!.cursor.ack(0)
-    yield* after(2000, 4)
-    same([handled(), backlog()], ["a1 a2", 0])
+    const { consumer } = yield* Effect.tap(run(), after(500))
+    broker.broker.cluster.topics.get(topicName)!.subscriptions.get("s")!.cursor.ack(1)
+    yield* Effect.andThen(nackOther(consumer, other), after(2000, 4))
+    same([handled(), backlog()], ["b1 a1 a2", 0])
   }))
 
 it.effect("an operator's acknowledgement of the held message ends the wait", () =>
@@ -240,6 +245,58 @@ it.effect.each([{}, pulsar5])(
       same([more, (yield* sendMany(100)).length], [[], 1])
     })
 )
+
+describe("many waiting acknowledgements go out in slices, each after the answer to the last", () => {
+  const holdMany = Effect.fnUntraced(function*() {
+    const staged = yield* start()
+    staged.sendBatch("x1", "a1")
+    for (let i = 0; i < 25_000; i++) staged.send("a2")
+    const running = yield* staged.run()
+    yield* stepUntil(after(0), () => staged.handled().length > 3 * 25_000)
+    const acknowledged = () => staged.broker.commands.flatMap(({ command }) => command.ack?.messageId ?? []).length
+    return { ...staged, ...running, acknowledged }
+  })
+
+  it.effect("and later ones don't overtake them", () =>
+    Effect.gen(function*() {
+      const { acknowledged, backlog, broker, mend, send } = yield* holdMany()
+      broker.on("ACK", 1, TestBroker.delay(10_000))
+      yield* mend
+      send("a3")
+      yield* after(1000, 4)
+      same(acknowledged(), 10_001)
+      yield* after(10_000, 20)
+      same(backlog(), 0)
+    }))
+
+  it.effect("also at a close", () =>
+    Effect.gen(function*() {
+      const { backlog, close, consumer } = yield* holdMany()
+      const [{ messageId }] = yield* consumer.heldKeys
+      yield* Effect.andThen(consumer.ack(messageId), close)
+      same(backlog(), 0)
+    }))
+})
+
+it("a slice parts no chunked message, and ends none before its turn", () => {
+  const at = (entryId: number) => ({ ledgerId: 1n, entryId: BigInt(entryId) })
+  const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => at(from + i))
+  const waiting = new WaitingAcks()
+  waiting.onTaken(at(0), { left: 1, done: Uint8Array.of(0, 1) })
+  // One message is larger than a slice, one lies across the end of a slice, and one has others between its chunks.
+  const messages = [range(1, 12_000), ...range(12_000, 21_990).map((it) => [it]), range(21_990, 22_010)]
+  messages.push(...range(22_011, 40_000).map((it) => [it]), [at(22_010), at(40_000)])
+  for (const entries of messages) waiting.keep(entries, 1)
+  waiting.end(at(0))
+  const sliceOf = new Map<bigint, number>()
+  for (let slice = 0; waiting.hasFree; slice++) {
+    for (const { entryId } of waiting.takeFree()) sliceOf.set(entryId, slice)
+  }
+  const slices = messages.map((entries) => [...new Set(entries.map(({ entryId }) => sliceOf.get(entryId)))])
+  same([sliceOf.size, slices.filter(({ length }) => length > 1)], [40_000, []])
+  same(slices.flat(), slices.flat().toSorted())
+  assert.isAtLeast(slices.at(-1)![0]!, 3)
+})
 
 it("the waiting entries take memory by ranges, also between entries without a key", () => {
   const waiting = new WaitingAcks()
