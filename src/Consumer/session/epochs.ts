@@ -15,6 +15,7 @@ import type { DeliveryList } from "../messages/deliveryLog.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
 import { isFinal } from "../messages/messageState.ts"
 import { isStillOurs } from "../messages/standing.ts"
+import { keepsNewest } from "../settings.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
 import type { SharedChunks } from "./chunks/sharedChunks.ts"
 import type { SessionBuffer } from "./flow/sessionBuffer.ts"
@@ -121,6 +122,9 @@ export class Epochs extends SessionComponent<Deps> {
     if (this.settings.singleActive) {
       return position.passesUnsettled ? this.goBack(connection) : this.resubscribe({ cause })
     }
+    // On Key_Shared, the broker forgets the keys of messages that it redelivers on request, so new ones overtake them (seen on 4.0.8).
+    // It keeps the keys of a consumer that closes.
+    if (keepsNewest(this.settings) && this.deps.consumer.holds.hasOrderedLoop) return this.resubscribe({ cause })
     ackSender.stopWaiting()
     ackSender.flush()
     // Send the redelivery request before `begin` grants new permits. Otherwise messages sent for those permits would be

@@ -104,6 +104,7 @@ export type Loss = "certain" | "possible"
 export interface OrderedLoops extends Holding {
   readonly budget: Budget
   readonly holdsKeys: boolean
+  readonly hasOrderedLoop: boolean
   place(): void
   onNewEpoch(session: Session): void
   onQueueSetAside(session: Session): void
