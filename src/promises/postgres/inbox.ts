@@ -9,7 +9,7 @@ import * as Core from "../../SqlInbox.ts"
 import { BorrowForSeveral } from "../../SqlInbox/commitGuard.ts"
 import type { Handler, HandlerContext } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
-import { type Call, fromAsync } from "../userCode.ts"
+import { fromAsync } from "../userCode.ts"
 import { LentConnection } from "./lentConnection.ts"
 import {
   borrowFrom,
@@ -36,33 +36,6 @@ export type InboxHandler<Input, Db> = (input: Input, context: HandlerContext & {
 export const openInbox = <A>(options: InboxOptions<A>) => {
   const { pool, ...rest } = { ...options }
   return openOnPool("createInbox", pool, Effect.provideService(Core.make<A>(rest), BorrowForSeveral, borrowFrom(pool)))
-}
-
-/** A private field would be out of reach for a proxy of the context, or an object that derives from it. */
-const ownCall = Symbol("effect-pulsar/promises/call")
-
-/** The second argument of a handler. Its properties are its own, so that a handler can spread them. */
-class InboxContext<Db> implements HandlerContext {
-  /** The call makes its signal only for a handler that reads it. V8 is slow if each object has a getter of its own. */
-  static readonly #signal = {
-    enumerable: true,
-    configurable: true,
-    get(this: InboxContext<unknown>) {
-      return this[ownCall].signal
-    }
-  }
-
-  readonly [ownCall]: Call
-  readonly attempt: number
-  readonly db: Db
-  declare readonly signal: AbortSignal
-
-  constructor(call: Call, db: Db) {
-    this[ownCall] = call
-    this.attempt = call.attempt
-    this.db = db
-    Object.defineProperty(this, "signal", InboxContext.#signal)
-  }
 }
 
 /** Refuses before the first message, because every message would fail, and might become a dead letter. */
@@ -119,7 +92,7 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
         Effect.withFiber((fiber) => {
           const { db } = Context.getUnsafe(fiber.context, this.#sql.transactionService)[0] as OwnConnection
           const lent = new LentConnection(db)
-          const called = fromAsync((call) => handler(fresh, new InboxContext(call, lent.db as Db)), context?.attempt)
+          const called = fromAsync((call) => handler(fresh, { ...call, db: lent.db as Db }), context?.attempt)
           return Effect.flatMap(called, () => lent.end())
         })
       )
