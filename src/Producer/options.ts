@@ -96,7 +96,7 @@ export interface BatchOptions {
   readonly maxBytes?: Size | undefined
   /**
    * The longest time that the first message of a batch waits for more messages. Default: 1 millisecond, but no wait while a single caller
-   * sends each message as soon as it has the receipt of the last.
+   * sends each message as soon as it has the receipt of the last. It must be shorter than `sendTimeout`, unless that is 0.
    */
   readonly maxDelay?: Duration.Input | undefined
   /**
@@ -696,17 +696,23 @@ export const commonSettingsOf = (
   topic?: string
 ): Effect.Effect<Common, PulsarError.PulsarError> => {
   const batch = typeof batching === "object" ? batching : defaultBatching
+  const timeout = givenTimeout ?? Duration.millis(30_000 + (clusters?.failoverMillis ?? 0))
+  // An infinite send timeout is stored as zero, which means no timeout.
+  const sendTimeout = Duration.isFinite(timeout) ? timeout : Duration.zero
   const fault = sending === "chunk" && batching
     ? `sending is "chunk" and batching is set; choose sending: "auto" to have both`
     : batch.byKey && batch.mixKeys
     ? "batching.byKey gives each key its own batch, and batching.mixKeys lets keys share one; leave out one of them"
+    : batch.maxDelay && !Duration.isZero(sendTimeout) && Duration.isGreaterThanOrEqualTo(batch.maxDelay, sendTimeout)
+    ? `batching.maxDelay must be shorter than sendTimeout, which is ${
+      Duration.format(sendTimeout)
+    }, or a send would time out unsent`
     : sending === "batch" && options.maxMessageSize !== undefined
     ? `maxMessageSize is the size of chunks; choose sending: "chunk" or "auto"`
     : options.lazyPartitions && options.accessMode !== "shared"
     ? `lazyPartitions would leave the unopened partitions to other producers; choose accessMode: "shared"`
     : Compression.missing(options.compression)
   if (fault !== undefined) return Effect.fail(PulsarError.invalidConfig(operation, fault, topic))
-  const sendTimeout = givenTimeout ?? Duration.millis(30_000 + (clusters?.failoverMillis ?? 0))
   return Effect.succeed({
     ...options,
     initialSequenceId: options.initialSequenceId,
@@ -723,8 +729,7 @@ export const commonSettingsOf = (
         maxDelay: Duration.min(batch.maxDelay ?? defaultBatchDelay, longestGathering),
         isDefaultDelay: batch.maxDelay === undefined
       },
-    // An infinite send timeout is stored as zero, which means no timeout.
-    sendTimeout: Duration.isFinite(sendTimeout) ? sendTimeout : Duration.zero,
+    sendTimeout,
     chunkWindow: chunkWindowBytes,
     streamWindow: streamWindowBytes
   })

@@ -489,7 +489,7 @@ describe("renewing the data key", () => {
       // The partitions share a data key: one of them has it renewed while the other one gathers a batch.
       const it = yield* producer({
         topic: bytesTopic,
-        batching: { maxDelay: "1 hour" },
+        batching: { maxDelay: "20 seconds" },
         routing: ({ key }) => Number(key),
         sendTimeout: 0,
         encryption: { keyNames: ["ec"], keys: source, renewAfter: "1 minute", onFailure: "send" }

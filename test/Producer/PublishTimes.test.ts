@@ -7,7 +7,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { bytesTopic as topic, noise, start, takeover } from "../support/producing.ts"
 
 const all = { concurrency: "unbounded" } as const
-const batching = { maxDelay: "1 hour" } as const
+const batching = { maxDelay: "20 seconds" } as const
 
 const assertRising = (broker: TestBroker.TestBroker, entries: number) => {
   const times = broker.entries(topic.name).map(({ metadata }) => Uint64.toNumber(metadata.publishTime))

@@ -82,7 +82,7 @@ describe("Producer: releasing capacity", () => {
   it.effect("an unfilled batch is flushed as soon as another producer waits for memory", () =>
     Effect.gen(function*() {
       const { producer } = yield* start({ client: { memoryLimit: 1000 } })
-      const slow = yield* producer({ topic: bytesTopic, batching: { maxDelay: "1 hour" } })
+      const slow = yield* producer({ topic: bytesTopic, batching: { maxDelay: "20 seconds" } })
       const other = yield* producer({ topic: bytesTopic, batching: false })
       for (let i = 0; i < 3; i++) {
         const batched = yield* now(slow.send(filled(900)))

@@ -365,7 +365,7 @@ describe("Producer: flush and close", () => {
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const now = { startImmediately: true } as const
-      for (const batching of [false, { maxMessages: 1, maxDelay: "1 hour" }] as const) {
+      for (const batching of [false, { maxMessages: 1, maxDelay: "20 seconds" }] as const) {
         const it = yield* producer({ topic: textTopic, batching, maxPendingMessages: 4 })
         const before = broker.entries(topic).length
         yield* it.flush
@@ -393,7 +393,7 @@ describe("Producer: flush and close", () => {
       const { broker, client, producer } = yield* start()
       const scope = yield* Scope.make()
       const it = yield* Scope.provide(
-        producer({ topic: textTopic, batching: { maxMessages: 5, maxDelay: "1 hour" }, sendTimeout: "10 seconds" }),
+        producer({ topic: textTopic, batching: { maxMessages: 5, maxDelay: "9 seconds" }, sendTimeout: "10 seconds" }),
         scope
       )
       broker.withholdReceipts()

@@ -444,7 +444,7 @@ describe("Producer: a broker with a smaller limit takes over", () => {
       const { big, client, move, next, producer } = yield* setup
       const it = yield* producer({ topic: bytesTopic, sending: "chunk" })
       const plain = yield* producer({ topic: bytesTopic, batching: false })
-      const batch = yield* producer({ topic: bytesTopic, batching: { maxDelay: "1 hour" } })
+      const batch = yield* producer({ topic: bytesTopic, batching: { maxDelay: "20 seconds" } })
       big.on("SEND", "always", TestBroker.drop, {
         where: ({ metadata }) => metadata!.numChunksFromMsg <= 1 || metadata!.chunkId > 0
       })
@@ -470,7 +470,7 @@ describe("Producer: a broker with a smaller limit takes over", () => {
   it.effect("messages sent during the reconnect are chunked for the new broker's smaller limit", () =>
     Effect.gen(function*() {
       const { big, move, next, producer } = yield* setup
-      const it = yield* producer({ topic: bytesTopic, sending: "auto", batching: { maxDelay: "1 hour" } })
+      const it = yield* producer({ topic: bytesTopic, sending: "auto", batching: { maxDelay: "20 seconds" } })
       yield* Effect.forkChild(it.flush)
       big.on("SEND", "always", TestBroker.drop)
       yield* move

@@ -88,7 +88,7 @@ describe("Producer: slow codecs", () => {
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const scope = yield* Scope.make()
-      const it = yield* Scope.provide(producer({ topic, batching: { maxDelay: "1 hour" } }), scope)
+      const it = yield* Scope.provide(producer({ topic, batching: { maxDelay: "20 seconds" } }), scope)
       const first = yield* Effect.forkChild(it.send("300 a"), { startImmediately: true })
       const flush = yield* Effect.forkChild(it.flush, { startImmediately: true })
       yield* TestClock.adjust("200 millis")

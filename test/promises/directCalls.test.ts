@@ -15,7 +15,7 @@ const fibersOf = (call: () => unknown): number => {
 describe("calls without a fiber", () => {
   it("a send that joins a batch, a receive of a queued message, an ack and a view's get start none", async () => {
     const { broker, client } = await setUp()
-    const producer = await client.createProducer({ topic: input, batching: { maxDelay: "1 minute" } })
+    const producer = await client.createProducer({ topic: input, batching: { maxDelay: "20 seconds" } })
     const consumer = await client.subscribe(work)
     // The first call of each kind starts a timer.
     const sends = [producer.send("a", { key: "k" })]

@@ -27,7 +27,7 @@ describe("TestBroker.layer", () => {
 
   it.effect.each<Producer.SendingOptions>([
     {},
-    { batching: { maxDelay: "1 hour", maxMessages: 10 } },
+    { batching: { maxDelay: "20 seconds", maxMessages: 10 } },
     { batching: { byKey: true } },
     { batching: false },
     { sending: "chunk" },
