@@ -14,7 +14,7 @@ import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "../Codec.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
 import { OnCleanupStep } from "../internal/runDetached.ts"
-import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
+import { disposalErrorsOf, unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { codecEffect } from "../internal/userResult.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { ownIfSmall } from "./memory/callerBytes.ts"
@@ -29,9 +29,10 @@ const around = <A, E, R>(effect: Effect.Effect<A, E, R>, made: Services): Effect
 const maxCauseLength = 500
 
 const detailsOf = (subject: string, thrown: unknown) => {
-  const cause = unwrapUnknown(unwrapped(thrown))
+  const error = unwrapUnknown(unwrapped(thrown))
   // Any other object may be the user's data.
-  const text = cause instanceof Error ? `${cause.name}: ${cause.message}` : typeof cause === "string" ? cause : ""
+  const text = error instanceof Error ? `${error.name}: ${error.message}` : typeof error === "string" ? error : ""
+  const cause = disposalErrorsOf(thrown).length > 0 ? unwrapped(thrown) : error
   return { message: text === "" ? subject : `${subject}: ${text.slice(0, maxCauseLength)}`, cause }
 }
 

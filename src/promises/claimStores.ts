@@ -6,6 +6,7 @@ import { ClaimStoreError } from "../ClaimCheck/errors.ts"
 import { shown } from "../ClaimCheck/framing.ts"
 import * as Core from "../ClaimCheckStore.ts"
 import { withoutCredentials } from "../internal/errors/errorText.ts"
+import { thrownText } from "../internal/unwrapUnknown.ts"
 import { rejection } from "./callerStack.ts"
 import { consoleContext } from "./logging.ts"
 import { fromAsync } from "./userCode.ts"
@@ -45,7 +46,7 @@ const counterparts = new WeakMap<Store, Core.Store>()
 
 const failedIn = (operation: ClaimStoreError["operation"], key: string) =>
   Effect.mapError((cause: unknown) => {
-    const message = `${operation} of ${shown(key)}: ${withoutCredentials(String((cause as Error)?.message ?? cause))}`
+    const message = `${operation} of ${shown(key)}: ${withoutCredentials(thrownText(cause))}`
     return new ClaimStoreError({ key, operation, message, cause })
   })
 

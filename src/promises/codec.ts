@@ -4,6 +4,7 @@
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Core from "../Codec.ts"
+import { thrownText } from "../internal/unwrapUnknown.ts"
 import { DecodeError, EncodeError } from "../PulsarError.ts"
 
 export * from "../Codec.ts"
@@ -23,7 +24,7 @@ const attempt = <A, E>(
   work: () => A | PromiseLike<A>,
   Failure: new(fields: { message: string; cause: unknown }) => E
 ) => {
-  const failure = (cause: unknown) => new Failure({ message: String((cause as Error)?.message ?? cause), cause })
+  const failure = (cause: unknown) => new Failure({ message: thrownText(cause), cause })
   try {
     const result = work()
     if (typeof (result as PromiseLike<A>)?.then !== "function") return Exit.succeed(result as A)

@@ -5,7 +5,7 @@
  * without the parts that look like data or credentials.
  */
 import { isPulsarError } from "../../PulsarError.ts"
-import { causesOf, unwrapUnknown } from "../unwrapUnknown.ts"
+import { causesOf, disposalErrorsOf, unwrapUnknown } from "../unwrapUnknown.ts"
 import { findPassages } from "./passages.ts"
 
 /** The bytes that an error's text must not quote. */
@@ -186,12 +186,17 @@ export const harmlessOf = (
   payloads: Payloads
 ): ReadonlySet<string> => new Set(cleanTextsOf(errors, payloads, [...words]).filter((clean, i) => clean === words[i]))
 
-/** The message of an error alone. It may quote the secret fields of its causes. */
+/**
+ * The message of an error alone. It may quote the secret fields of its causes. If it has taken its message from a `SuppressedError`, only
+ * the causes have the reasons.
+ */
 export const outerMessageOf = (error: object, payloads: Payloads): string =>
-  bounded(cleanTextsOf(causesOf(error).map(unwrapUnknown), payloads)[0])
+  disposalErrorsOf(error).length > 0
+    ? messageOf(error, payloads)
+    : bounded(cleanTextsOf(causesOf(error).map(unwrapUnknown), payloads)[0])
 
 /** The messages of an error and of its causes, each once. */
-export const messageOf = (failure: unknown, payloads: Payloads): string => {
+export const causesTextOf = (failure: unknown, payloads: Payloads): string => {
   const texts = cleanTextsOf(causesOf(failure).map(unwrapUnknown), payloads)
     .filter((text, i, all) => text !== "" && !all.slice(0, i).some((outer) => outer.includes(text)))
   // A long outer message must leave room for the innermost cause.
@@ -200,3 +205,20 @@ export const messageOf = (failure: unknown, payloads: Payloads): string => {
     texts.map((text, i) => i < texts.length - 1 && text.length > share ? text.slice(0, share) + gap : text).join(": ")
   )
 }
+
+const shortened = (text: string, length: number): string =>
+  text.length > length ? (text.slice(0, length - 1) + gap).toWellFormed() : text
+
+/** Adds the errors of failed disposals to the text of their failure. They get at most half of its room. */
+export const withDisposals = (text: string, failure: unknown, payloads: Payloads): string => {
+  const parts = disposalErrorsOf(failure).map((error) =>
+    `; then disposal failed with ${[bounded(tagOf(error)), causesTextOf(error, payloads)].filter(Boolean).join(": ")}`
+  )
+  if (parts.length === 0) return text
+  const rest = shortened(parts.join(""), maxMessageLength / 2)
+  return shortened(text, maxMessageLength - rest.length) + rest
+}
+
+/** The whole text of an error. */
+export const messageOf = (failure: unknown, payloads: Payloads): string =>
+  withDisposals(causesTextOf(failure, payloads), failure, payloads)

@@ -5,7 +5,7 @@ import * as Cause from "effect/Cause"
 import { BoundedMap } from "../boundedMap.ts"
 import { causesOf, unwrapUnknown } from "../unwrapUnknown.ts"
 import { type Facts, factsOf, factsText } from "./errorFacts.ts"
-import { bounded, fieldsOf, messageOf, outerMessageOf, type Payloads, textOf } from "./errorText.ts"
+import { bounded, causesTextOf, fieldsOf, outerMessageOf, type Payloads, textOf, withDisposals } from "./errorText.ts"
 
 /** The `name` of an object without a stack is a field like any other. */
 const nameOf = (error: unknown): string =>
@@ -23,8 +23,8 @@ const innerErrorsOf = (error: unknown): ReadonlyArray<unknown> =>
 
 /** An error without a message, as most tagged errors are, is described by the names of its fields, and such a cause by its name. */
 const describe = (error: unknown, payloads: Payloads): string => {
-  if (Object(error) !== error) return messageOf(String(error), payloads)
-  const text = messageOf(error, payloads)
+  if (Object(error) !== error) return causesTextOf(String(error), payloads)
+  const text = causesTextOf(error, payloads)
   const silent = innerErrorsOf(error).filter((it) => !hasMessage(it)).map(nameOf)
   const names = fieldsOf(error).filter((name) => !["_tag", "name", "message", "cause"].includes(name))
   const own = hasMessage(error) ? text : names.length > 0 && bounded(`{ ${names.join(", ")} }`)
@@ -85,7 +85,10 @@ export class LoggedError {
     if (this.#cleaned !== undefined) return this.#cleaned
     const chain = causesOf(error)
     const facts = new Map(factsOf(chain, this.#payloads).map((it, i) => [chain[i], it]))
-    return this.#cleaned = { text: describe(error, this.#payloads), facts }
+    return this.#cleaned = {
+      text: withDisposals(describe(error, this.#payloads), this.#failure, this.#payloads),
+      facts
+    }
   }
 
   original(): unknown {

@@ -1,9 +1,10 @@
 /** A dead letter records why it was written, without leaking message data. */
 import { assert, describe, it } from "@effect/vitest"
 import { Data, Effect, Result, Schema } from "effect"
+import { ClaimStoreError, isStoreOutage } from "../../../src/ClaimCheck/errors.ts"
 import { Codec, Consumer, Producer, Topic } from "../../../src/index.ts"
 import { maxMessageLength, messageOf, tagOf } from "../../../src/internal/errors/errorText.ts"
-import { errorLine } from "../../../src/internal/errors/loggedError.ts"
+import { decodeErrorText, errorLine, LoggedError } from "../../../src/internal/errors/loggedError.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 
 class Declined extends Data.TaggedError("Declined")<{ readonly message: string; readonly card: string }> {}
@@ -133,6 +134,33 @@ describe("a dead letter's error text", () => {
   ])("the error text and the log have the reason in an error of %s", (_, error) => {
     assert.include(messageOf(error, []), reason)
     assert.include(errorLine(error, []), reason)
+  })
+
+  const failsTwice = async (first: unknown) => {
+    await using _lock = { [Symbol.asyncDispose]: () => Promise.reject(new RangeError(`the lock "7" is lost`)) }
+    throw first
+  }
+  const suppressedOf = (first: unknown) => failsTwice(first).catch((error) => error as Error)
+
+  it("the error text and the log have both reasons of a SuppressedError, also inside another error", async () => {
+    const error = await suppressedOf(new TypeError(reason))
+    const both = `${reason}; then disposal failed with RangeError: the lock … is lost`
+    assert.deepStrictEqual([tagOf(error), messageOf(error, [])], ["TypeError", both])
+    assert.strictEqual(errorLine(error, []), `TypeError: ${both}`)
+    assert.strictEqual(new LoggedError(error, []).copy().message, both)
+    assert.strictEqual(messageOf(new Error("no invoice", { cause: error }), []), `no invoice: ${both}`)
+    assert.include(decodeErrorText(new Error(error.message, { cause: error }), []), both)
+    assert.match(messageOf(await suppressedOf(error), []), /^deadlock detected(; then disposal failed [^;]+){2}$/)
+    const long = messageOf(await suppressedOf(new Error("no ".repeat(1000))), [])
+    assert.isTrue(long.length <= maxMessageLength && long.endsWith("is lost"), long)
+  })
+
+  it("a store's failure stays an outage whatever its disposal says", async () => {
+    const failure = (cause: unknown) => new ClaimStoreError({ key: "k", operation: "get", message: "failed", cause })
+    const [gone, down] = [Object.assign(new Error("gone"), { status: 404 }), new Error("down")]
+    assert.isTrue(isStoreOutage(await suppressedOf(failure(down))))
+    assert.isTrue(isStoreOutage(failure(new SuppressedError(gone, down))))
+    assert.isFalse(isStoreOutage(failure(await suppressedOf(gone))))
   })
 
   it("the error text keeps a schema path, is one bounded line, and survives a throwing getter", () => {
