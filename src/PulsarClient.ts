@@ -57,6 +57,7 @@ import * as PulsarError from "./PulsarError.ts"
 import { emitter } from "./Telemetry.ts"
 import * as TopicName from "./TopicName.ts"
 import { type TlsOptions, Transport } from "./Transport.ts"
+import { countClient } from "./Warnings/leftOpen.ts"
 import { Traps } from "./Warnings/once.ts"
 
 export type { Configurable, WithConfigs } from "./options/configurable.ts"
@@ -441,6 +442,7 @@ export const make = Effect.fnUntraced(function*(
     { service_url: clusters.link.cluster.serviceUrl },
     (meter) => meter.gauge(memoryGauge, () => budget.used + budget.held)
   )
+  yield* countClient
   let producerId = 0
   let consumerId = 0
   return withInspection<PulsarClient>({

@@ -12,6 +12,7 @@ import { withInspection } from "../internal/withInspection.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
+import { countProducer } from "../Warnings/leftOpen.ts"
 import { meantOptions, takingMessages } from "./forwarding/receivedMessage.ts"
 import { type Checked, longestClose } from "./options.ts"
 import { checkingIds, isMarked } from "./passedOnIds.ts"
@@ -67,6 +68,9 @@ export const openProducer = Effect.fnUntraced(function*<A>(
       return isMarked(options) ? resume(calls.send(value, options)) : direct(value, options, resume)
     })
   }
+
+  // A producer with a name has a purpose of its own, as that of each consumer on a common dead letter topic has.
+  if (settings.name === undefined) yield* countProducer(internals.traps.openProducers, settings.baseTopic)
 
   const { name } = sessions[0]
   const producer = withInspection<Producer<A>>({

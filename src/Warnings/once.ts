@@ -6,6 +6,7 @@ import * as Effect from "effect/Effect"
 import { BoundedMap } from "../internal/boundedMap.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Code } from "./codes.ts"
+import { OpenCount } from "./leftOpen.ts"
 import { logWarning, Silenced } from "./log.ts"
 
 /** The most warnings, and the most partitions, that a client remembers. */
@@ -16,6 +17,7 @@ export class Traps {
   readonly told = new BoundedMap<string, true>(maxRemembered)
   /** The topics and partitions on which the broker has stored a message of this client. */
   readonly sentTo = new BoundedMap<string, true>(maxRemembered)
+  readonly openProducers = new OpenCount()
 }
 
 /** The warnings of one producer or consumer: one for each code, over all its topics and partitions. */
