@@ -8,6 +8,8 @@ import * as Effect from "effect/Effect"
 import * as Queue from "effect/Queue"
 import * as Stream from "effect/Stream"
 import { type Part, shownNameOf } from "../Client/parts.ts"
+import { directSync } from "../internal/directForms.ts"
+import * as PulsarError from "../PulsarError.ts"
 
 /**
  * The partitions on which a consumer is active.
@@ -21,6 +23,17 @@ export interface ActiveState {
   readonly partitions: ReadonlySet<number>
   /** The full names of the active partitions, for a consumer of several topics. */
   readonly topics: ReadonlySet<string>
+}
+
+const unknowable =
+  "the broker doesn't tell a Failover consumer of a non-persistent topic whether it is active; use a persistent topic"
+
+/** @internal A consumer's `active` and `activeState`. Without the broker's notices, asking is a mistake in the program. */
+export const questionsOf = (activity: Activity, lacksNotices: boolean, topic: string) => {
+  if (!lacksNotices) return { active: activity.changes, activeState: directSync(() => activity.state) }
+  const refuse = (operation: string) =>
+    Effect.suspend(() => Effect.die(PulsarError.notAllowed(operation, unknowable, topic)))
+  return { active: Stream.fromEffect(refuse("active")), activeState: refuse("activeState") }
 }
 
 /** @internal */

@@ -30,6 +30,9 @@ export interface Consumer<out A> {
    * is subscribed. Don't use this as a lock: two consumers may both be active for a moment.
    *
    * A consumer is passive while it resubscribes: after a lost connection, a `seek`, or a redelivery.
+   *
+   * The broker doesn't tell a Failover consumer of a non-persistent topic its role. There this Stream and `activeState` die with a
+   * `NotAllowedError`.
    */
   readonly active: Stream.Stream<ActiveState>
   /**

@@ -2,8 +2,8 @@
  * Who is active, unsubscribing by force and the partitions of a topic, on the TestBroker and on a real Pulsar.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Exit, Fiber, Latch, Scope, Stream } from "effect"
-import { Consumer, Producer, PulsarClient } from "../../src/index.ts"
+import { Cause, Effect, Exit, Fiber, Latch, Scope, Stream } from "effect"
+import { Codec, Consumer, Producer, PulsarClient, Topic } from "../../src/index.ts"
 import { eventually } from "../support/eventually.ts"
 import { tap } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
@@ -47,6 +47,23 @@ export const activity = (name: string, getBroker: () => Broker) =>
         yield* first.hasSeen(true, false)
         yield* second.hasSeen(true, false, true)
         assert.isFalse((yield* third.consumer.activeState).isActive)
+      }))
+
+    test("on a non-persistent topic, a Failover consumer refuses to say whether it is active", () =>
+      Effect.gen(function*() {
+        const topic = Topic.make(`non-persistent://public/default/${crypto.randomUUID()}`, { codec: Codec.string })
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "failover" })
+        const other = yield* Consumer.make({ topic, subscription: "t" })
+        yield* (yield* Producer.make({ topic })).send("a")
+        yield* consumer.receive
+        for (const question of [consumer.activeState, Stream.runHead(consumer.active)]) {
+          const exit = yield* Effect.exit<unknown, never, never>(question)
+          assert.match(
+            String(Exit.isFailure(exit) ? Cause.squash(exit.cause) : JSON.stringify(exit)),
+            /use a persistent topic/
+          )
+        }
+        assert.isTrue((yield* other.activeState).isActive)
       }))
 
     type Handler = (value: string) => Effect.Effect<void>
