@@ -169,6 +169,24 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       assert.strictEqual(yield* giveUp("two"), "e")
     }).pipe(asSuperuser))
 
+  it.live("under the auth mode Prefix, the error says to give the dead letters a subscription with the role's prefix", () =>
+    Effect.gen(function*() {
+      const { namespace, topic } = yield* makeShop("prefix")
+      yield* (yield* PulsarAdmin.PulsarAdmin).request("POST", `namespaces/${namespace}/subscriptionAuthMode`, "Prefix")
+      const client = PulsarClient.layer({ serviceUrl: broker.serviceUrl, auth: authOf("both") })
+      const start = (deadLetter: { readonly topic?: string; readonly initialSubscription?: string }) =>
+        Consumer.make({ topic: texts(topic), subscription: "both-s", durable: false, deadLetter }).pipe(
+          Effect.match({ onSuccess: () => "started", onFailure: ({ message }) => message }),
+          Effect.scoped,
+          Effect.provide(Layer.provide(client, NodeTransport.layer))
+        )
+      for (const deadLetter of [{}, { topic: `${topic}-letters` }]) {
+        const refusal = yield* start(deadLetter)
+        assert.match(refusal, /name one with your role's prefix in deadLetter.initialSubscription/, refusal)
+        assert.strictEqual(yield* start({ ...deadLetter, initialSubscription: "both-letters" }), "started")
+      }
+    }).pipe(asSuperuser))
+
   it.live("each command works with its minimum permissions, and fails with fewer", () =>
     Effect.gen(function*() {
       const { namespace, topic } = yield* makeShop("commands")

@@ -29,6 +29,10 @@ const isRefusal = (error: PulsarError.PulsarError): boolean =>
   error.reason._tag === "AuthorizationError" ||
   (error.reason._tag === "NotAllowedError" && (isTopicFull(error) || /initial subscription/.test(error.reason.message)))
 
+/** Whether the namespace's auth mode is `Prefix`, and the subscription's name doesn't begin with the role. */
+const lacksPrefix = ({ reason }: PulsarError.PulsarError): boolean =>
+  reason._tag === "AuthorizationError" && reason.message.includes("prefixed by the authentication role")
+
 const withCure = (error: PulsarError.PulsarError, subscription: string): PulsarError.PulsarError => {
   const { operation, reason, topic } = error
   const cured = (cure: string) => ({ message: `${withoutRemedy(reason.message)}; ${cure}` })
@@ -39,9 +43,10 @@ const withCure = (error: PulsarError.PulsarError, subscription: string): PulsarE
   }
   if (!isRefusal(error)) return error
   if (reason._tag === "AuthorizationError") {
-    const cure =
-      `grant produce and consume on this topic, so that the subscription ${subscription} can keep the dead letters. ` +
-      "If something else keeps them, grant produce and set deadLetter.initialSubscription to false"
+    const cure = lacksPrefix(error)
+      ? `the subscription ${subscription} would keep the dead letters, so name one with your role's prefix in deadLetter.initialSubscription`
+      : `grant produce and consume on this topic, so that the subscription ${subscription} can keep the dead letters. ` +
+        "If something else keeps them, grant produce and set deadLetter.initialSubscription to false"
     return PulsarError.make(operation, new PulsarError.AuthorizationError(cured(cure)), topic)
   }
   const step = isTopicFull(error) ? "raise this topic's limit, to make room for" : "on this topic, create"
@@ -103,7 +108,10 @@ export const checkKeeping = Effect.fnUntraced(function*(
     const standIn = topicFor({ ...policy, topic: undefined, subscription: ofNonDurableConsumers }, source)
     return Effect.matchEffect(lookup.existingPartitions(topic), {
       onSuccess: () => check(topic),
-      onFailure: (error) => isTopicNotFound(error) ? Effect.mapError(check(standIn), askForTopic) : Effect.void
+      onFailure: (error) =>
+        isTopicNotFound(error)
+          ? Effect.mapError(check(standIn), (it) => lacksPrefix(it) ? it : askForTopic(it))
+          : Effect.void
     })
   }
   // A pattern has no names, and its dead letter topic is always given.
