@@ -21,6 +21,13 @@ describe("old brokers", () => {
     assert.isFalse(BrokerVersion.isBefore("another server 1.0", "2.10"))
   })
 
+  it("the version decides whether a broker takes the parts of a batch by default, and keeps them through an unload", () => {
+    const versions = ["3.3.9", "4.0.13", "4.0.14", "4.1.0", "4.2.4", "4.2.5", "5.0.0"]
+    const where = (holds: (text: string) => boolean) => versions.filter((version) => holds(`Pulsar Server${version}`))
+    assert.deepStrictEqual(where(BrokerVersion.acknowledgesPartsByDefault), ["4.1.0", "4.2.4", "4.2.5", "5.0.0"])
+    assert.deepStrictEqual(where(BrokerVersion.storesParts), ["4.0.14", "4.2.5", "5.0.0"])
+  })
+
   it.live.each([["2.9.5", 1], ["2.10.0", 0]] as const)(
     "one warning is logged for a broker below Pulsar 2.10, and none otherwise: %s",
     ([version, count]) => {
