@@ -125,9 +125,7 @@ const withPromises = async () => {
 
 type Statement = readonly [text: string, values?: Array<unknown>]
 
-const idIndexOf = (insert: string) => Number(/txid_current_if_assigned\(\) = \$(\d+)/.exec(insert)![1]) - 1
-
-/** Records the statements of each message's call. The result sends them again, with the new id of each transaction that asks for it. */
+/** Records the statements of each message's call. The result sends them again. */
 const record = async (one: (message: Message<Order>) => unknown) => {
   const transactions: Array<Array<Statement>> = []
   // The calls run one after the other, so the pool lends this connection to all.
@@ -143,11 +141,7 @@ const record = async (one: (message: Message<Order>) => unknown) => {
   return async () => {
     for (const statements of transactions) {
       const db = await pool.connect()
-      let id: string | undefined
-      for (const [text, values] of statements) {
-        const { rows } = await db.query(text, id === undefined ? values : values?.with(idIndexOf(text), id))
-        id = text.startsWith("SELECT txid_current()") ? rows[0].id : undefined
-      }
+      for (const [text, values] of statements) await db.query(text, values)
       db.release()
     }
   }

@@ -49,13 +49,17 @@ const outbox = await client.createOutbox({ pool, topic })
 const inbox = await client.createInbox({ pool, name: "billing", id: ({ key }) => key })
 const consumer = await client.subscribe({ topic, subscription: "s", type: "shared" })
 
-// A rollback, an ended transaction and a transaction without its adapter store nothing.
+// A rollback, also to a savepoint, an ended transaction and a transaction without its adapter store nothing.
 await assert.rejects(transact((adapter) => outbox.send(adapter, randomBytes(1)).then(fail)), /no credit/)
 await assert.rejects(outbox.send(await transact(async (adapter) => adapter), randomBytes(1)))
 await assert.rejects(
   transact((_, tx) => outbox.send(tx, randomBytes(1))),
   ({ reason }) => reason._tag === "InvalidConfigError"
 )
+await transact(async (adapter) => {
+  await adapter.query("SAVEPOINT a", [])
+  await Promise.allSettled([outbox.send(adapter, randomBytes(1)), adapter.query("ROLLBACK TO a", [])])
+})
 assert.equal(await count("pulsar_outbox"), 0)
 
 // A commit publishes the same bytes, in order.
@@ -69,12 +73,16 @@ for (const [index, value] of values.entries()) {
   assert.deepEqual([message.key, Buffer.from(message.value)], [keyOf(index), value])
 }
 
-// A failure, even a caught one, and a nack leave no id.
+// A failure and a nack leave no id, even if they are caught.
 const [first, nacked, ...rest] = messages
 await assert.rejects(transact((adapter, tx) => inbox.join(adapter, first, () => write(tx).then(fail))), /no credit/)
 await transact((adapter) => assert.rejects(inbox.join(adapter, first, fail), /no credit/))
-await transact((adapter) => inbox.join(adapter, nacked, () => consumer.nack(nacked)))
-assert.equal(await count("pulsar_inbox"), 0)
+const decline = (adapter, tx) => inbox.join(adapter, nacked, () => write(tx).then(() => consumer.nack(nacked)))
+await assert.rejects(transact(decline), /has declined/)
+// Sequelize warns of a failed commit.
+console.warn = () => {}
+await assert.rejects(transact((adapter, tx) => assert.rejects(decline(adapter, tx), /has declined/)), /commits nothing/)
+assert.deepEqual([await count("pulsar_inbox"), await count("effects")], [0, 0])
 
 // Duplicates have one effect.
 await Promise.all([1, 2, 3].map(() => transact((adapter, tx) => inbox.join(adapter, first, () => write(tx)))))
