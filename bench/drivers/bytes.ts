@@ -45,7 +45,7 @@ const produce = Effect.gen(function*() {
 })
 
 const consume = Effect.gen(function*() {
-  const consumer = yield* Consumer.make({ topic, ...consumerOptions })
+  const consumer = yield* Consumer.make({ topic, ...consumerOptions, maxMessagesPerPull: 500 })
   if (args.variant === "run") return yield* consumer.run(({ value }) => Effect.promise(async () => check(value)))
   if (args.variant === "receiveBatch") {
     const takeBatch = Effect.flatMap(consumer.receiveBatch({ maxMessages: 500 }), (messages) => {

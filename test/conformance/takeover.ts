@@ -159,7 +159,7 @@ const scenario = Effect.fnUntraced(function*(
   yield* eventually("no backlog", () => broker.backlog(topic.name, "s"), (backlog) => backlog === 0)
 
   assert.includeMembers([...done], values.slice(event === "a seek" ? seekTo : 0))
-  const emitsMany = api !== "promises" && !isOrdered && (name === "messages" || name === "deliveries")
+  const emitsMany = api !== "promises" && type === "shared" && (name === "messages" || name === "deliveries")
   if (event === "a seek") {
     assert.deepStrictEqual(begun.filter((number) => number < seekTo), emitsMany ? values.slice(stopAt + 1, 15) : [])
     assert.lengthOf(lines.filter((line) => line.includes("maxMessagesPerPull")), emitsMany ? 1 : 0)

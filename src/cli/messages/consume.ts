@@ -158,7 +158,9 @@ const receive = Effect.fnUntraced(function*(input: Input) {
         ...options,
         createTopic,
         topic: rawTopic(input.topic),
-        receiverQueueSize: Math.min(messagesAhead, count ?? Infinity)
+        receiverQueueSize: Math.min(messagesAhead, count ?? Infinity),
+        // The command never seeks, and prints an array in one write.
+        maxMessagesPerPull: options.type === "exclusive" ? messagesAhead / 2 : undefined
       })))
     const print = (messages: ReadonlyArray<Received>) => {
       // Only the write to standard output can be interrupted. The messages then stay unacknowledged, and are redelivered.

@@ -32,8 +32,10 @@ const consumers: ReadonlyArray<[string, Partial<Consumer.Options<string>>, third
   ["non-persistent Key_Shared", { type, topic: { ...topic, name: `non-${topicName}` } }, 4, false],
   ["Failover with maxMessagesPerPull", { type: "failover", maxMessagesPerPull: 3 }, 3, true],
   ["Shared with maxMessagesPerPull", { type: "shared", maxMessagesPerPull: 1 }, 1, false],
+  ["Exclusive", {}, 1, true],
   ["Exclusive with ackTimeout and maxMessagesPerPull", { ackTimeout: 5000, maxMessagesPerPull: 3 }, 3, true],
-  ["non-durable Exclusive", { durable: false }, 4, false]
+  ["non-durable Exclusive", { durable: false }, 4, false],
+  ["non-persistent Exclusive", { topic: { ...topic, name: `non-${topicName}` } }, 4, false]
 ]
 
 describe("a lost connection", () => {
