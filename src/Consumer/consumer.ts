@@ -338,12 +338,13 @@ export interface Consumer<out A> {
    * delivered. After the seek, acknowledging such a message does nothing. Concurrent seeks run one at a time.
    *
    * The seek also moves the other consumers of the subscription. They may get a few earlier messages, if the position
-   * is inside a batch or between the chunks of another message.
+   * is inside a batch, between the chunks of another message, or behind an open transaction.
    *
    * Fails with an `InvalidConfigError` for an invalid position, an id beyond the topic's end, or on a durable subscription a time more
    * than a minute ahead. It can also fail with a `TimeoutError`, or the broker's error. The consumer
    * then continues at its old position, except on partitions that have already moved. But after a time-out the broker
-   * may still carry out the seek, so seek again.
+   * may still carry out the seek, so seek again. Also repeat a seek by time that fails with a `ServiceNotReadyError`. A durable
+   * subscription has then moved, but the client could not check that the broker has skipped no message.
    *
    * A seek also fails once the consumer has read a terminated topic to its end. Make a new consumer then.
    *

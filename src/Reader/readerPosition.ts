@@ -89,6 +89,10 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
     this.skips.onEntry(Uint64.toNumber(publishTime))
   }
 
+  onTooEarly(entry: EntryId): void {
+    this.skips.onTooEarly(entry)
+  }
+
   onDecoded(): void {
     this.deps.reports.wake()
   }

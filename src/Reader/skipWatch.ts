@@ -24,7 +24,7 @@ import { Component } from "../Consumer/session/component.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
 import type { Located } from "../Consumer/session/position/readerHooks.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
-import { before, type EntryId, isEntry, keyOf } from "../MessageId.ts"
+import { before, compareEntries, type EntryId, isEntry, keyOf } from "../MessageId.ts"
 import { isBefore, isEnd } from "../MessageId/entryOrder.ts"
 import type { Gap, ReaderCursor } from "./readerCursor.ts"
 
@@ -230,6 +230,16 @@ export class SkipWatch extends Component<Deps> {
     this.lag = Doubt.none
   }
 
+  /**
+   * Forgets the gap before an entry that is earlier than the reader's start time. That entry is acknowledged at once, which would move
+   * the mark over the gap, and make it a new gap at each resubscribe.
+   */
+  onTooEarly(entry: EntryId): void {
+    const endsHere = (gap: Gap | undefined) => gap !== undefined && compareEntries(gap.first, entry) === 0
+    if (endsHere(this.next)) this.next = undefined
+    else if (endsHere(this.deps.cursor.gap) && this.next === undefined) this.deps.cursor.gap = this.suspect = undefined
+  }
+
   private onGap(previous: EntryId, first: EntryId): void {
     const { cursor, readsCompacted } = this.deps
     // Permits don't show that the reader was up to date, because a busy broker is slow to use them.
@@ -281,7 +291,7 @@ export class SkipWatch extends Component<Deps> {
     cursor.gap = this.suspect = gap
     // One request checks all gaps that were found before it.
     const onAsked = () => {
-      if (cursor.gap !== gap) return
+      if (cursor.gap !== gap) return false
       this.suspect = joined(gap, this.next)
       this.next = undefined
       return this.suspect.mayHideTrim ? gap.previous : undefined

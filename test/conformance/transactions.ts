@@ -20,6 +20,7 @@ import { logs } from "../support/logs.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "../Transaction/support.ts"
 import { tap, tappedTestOn } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
+import { insideUpload, patient } from "./publishTimes.ts"
 import { acksStored, allAcked, idOf, needs, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 export const transactions = (name: string, getBroker: () => Broker) =>
@@ -64,6 +65,31 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         }
       )
     }
+
+    testOn(getBroker)("a start at a time inside an aborted upload skips nothing", () =>
+      Effect.gen(function*() {
+        const { keysFrom, time, wanted } = yield* insideUpload(aborted)
+        assert.deepStrictEqual(yield* keysFrom(time), wanted)
+      }), patient)
+
+    testOn(getBroker)(
+      "a seek to a time inside an upload skips nothing that an open transaction hides",
+      () =>
+        Effect.gen(function*() {
+          const mayCommit = yield* Deferred.make<void>()
+          const { consumer, time, wanted } = yield* insideUpload(Effect.fnUntraced(function*(upload) {
+            const isSent = yield* Deferred.make<void>()
+            const work = Effect.all([upload, Deferred.succeed(isSent, undefined), Deferred.await(mayCommit)])
+            yield* Effect.forkChild(committed(work))
+            yield* Deferred.await(isSent)
+          }))
+          yield* consumer.seek(time)
+          yield* Deferred.succeed(mayCommit, undefined)
+          const received = yield* Stream.runCollect(Stream.takeUntil(consumer.messages, ({ key }) => key === "z"))
+          assert.deepStrictEqual(received.map(({ key }) => key), wanted)
+        }),
+      patient
+    )
 
     testOn(getBroker)(
       "a switch of clusters leaves no transaction open on the old one",

@@ -163,10 +163,10 @@ export interface Inquiry {
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError>
   /**
    * Asks for the mark-delete position after the current socket read, and for `trimMarkOf` if `onAsked` returns the entry before a gap.
-   * Afterwards it queues the messages that `decide` has released.
+   * Afterwards it queues the messages that `decide` has released. It asks nothing if `onAsked` returns false.
    */
   checkMark(
-    onAsked: () => EntryId | undefined,
+    onAsked: () => EntryId | undefined | false,
     decide: (mark: EntryId | undefined, trimMark: EntryId | undefined) => void
   ): void
   /**

@@ -62,6 +62,7 @@ export class PositionQuestions extends SessionComponent<Deps> implements Inquiry
     timers.runUntilStopped(Effect.gen(function*() {
       yield* Effect.yieldNow
       const after = onAsked()
+      if (after === false) return
       const answer = yield* Effect.orElseSucceed(askTwice(subscription.last(connection)), () => undefined)
       const trimMark = after && (yield* trimMarkOf(subscription.askerOn(connection), next(after)))
       if (subscription.connection !== connection || connection.lost !== undefined) return

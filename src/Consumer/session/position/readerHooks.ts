@@ -69,6 +69,8 @@ export interface ReaderHooks {
   onArrived(entry: EntryId): void
   /** Called after `onArrived`, unless the entry is skipped or corrupt. */
   onEntry(metadata: MessageMetadata): void
+  /** Called for an entry that the `TimeFilter` drops. */
+  onTooEarly(entry: EntryId): void
   /** Called when a call has the result of an asynchronous decoding. */
   onDecoded(): void
   /** Called in place of a warning. */
