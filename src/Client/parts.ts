@@ -239,17 +239,19 @@ const countUnlessDeleted = (
 export const supervise = (
   part: Part,
   client: Client & { readonly throttle: StartThrottle; readonly requests: SharedRequests },
-  own: Omit<Supervisor.Options, keyof Client | "topic" | "share" | "verify" | "verifyQuickly">
+  own: Omit<Supervisor.Options, keyof Client | "topic" | "share" | "verify" | "verifyQuickly" | "verifyAgain">
 ) => {
   const { backoff, clusters, lookup, operationTimeout, outages, throttle, pool, requests } = client
   const { baseTopic, partitions, topic } = part
-  const share: NonNullable<Supervisor.Options["share"]> = (key, request) =>
-    requests.ask(`${lookup.clusterKey?.()} ${key}`, request)
-  const verifyQuickly = partitions === undefined ?
-    undefined :
+  const onCluster = (key: string) => `${lookup.clusterKey?.()} ${key}`
+  const share: NonNullable<Supervisor.Options["share"]> = (key, request) => requests.ask(onCluster(key), request)
+  const verifyTopic = (known: number, how: "ask" | "askAnew") =>
     Effect.suspend(() =>
-      Effect.asVoid(share(`partitions ${partitions} ${baseTopic}`, countUnlessDeleted(lookup, baseTopic, partitions)))
+      Effect.asVoid(
+        requests[how](onCluster(`partitions ${known} ${baseTopic}`), countUnlessDeleted(lookup, baseTopic, known))
+      )
     )
+  const verifyQuickly = partitions === undefined ? undefined : verifyTopic(partitions, "ask")
   const verify = verifyQuickly && guardOf(lookup, part, verifyQuickly)
   return Supervisor.run({
     backoff,
@@ -263,6 +265,8 @@ export const supervise = (
     share,
     verify,
     verifyQuickly,
+    // Reopening creates a deleted topic's partition as a topic of its own, which nobody reads.
+    verifyAgain: partitions ? verifyTopic(partitions, "askAnew") : undefined,
     ...own
   })
 }

@@ -85,6 +85,8 @@ export class SessionState {
   connection: Connection | undefined
   /** Completes once when the session ends: with the error if it failed, or with undefined if it was closed. */
   readonly ended = new Completion<PulsarError | undefined>()
+  /** What must succeed between the broker's response and the session's use. The supervisor sets it for each attempt. */
+  confirm: Effect.Effect<void, PulsarError> | undefined
   private state: State<Connection> = { _tag: "Connecting" }
   private lost = new Completion<Lost>()
   private made = new Completion<Connection, PulsarError>()
@@ -127,6 +129,11 @@ export class SessionState {
       // Register before sending the command: the response and the first messages may arrive in one read.
       this.peer.add(connection)
       const made = ask.pipe(
+        Effect.tap(() =>
+          this.confirm === undefined || this.state._tag !== "Opening"
+            ? Effect.void
+            : Effect.tapError(this.confirm, () => Effect.sync(() => this.leave()))
+        ),
         Effect.map((answer) => {
           // The session was lost before this response was processed.
           if (this.state._tag !== "Opening") return false

@@ -35,4 +35,10 @@ export class SharedRequests {
         })
     )
   }
+
+  /** Like `ask`, for an answer that must not be older than this call. It first waits for the request in flight. */
+  askAnew<A>(key: string, request: Effect.Effect<A, PulsarError>): Effect.Effect<A, PulsarError> {
+    const asked = this.ask(key, request)
+    return Effect.suspend(() => this.inFlight.has(key) ? Effect.andThen(Effect.ignore(asked), asked) : asked)
+  }
 }

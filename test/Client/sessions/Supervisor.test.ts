@@ -81,7 +81,7 @@ const rig = Effect.fnUntraced(function*(
           lost = Deferred.makeUnsafe()
           return Effect.as(open(attempt++), true)
         }),
-      sessionState: { untilLost: () => Deferred.await(lost), ended },
+      sessionState: { confirm: undefined, untilLost: () => Deferred.await(lost), ended },
       onState: (change) => void states.push(change._tag),
       fail: (error) => {
         note(`failed ${error.reason._tag}`)
