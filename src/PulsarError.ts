@@ -105,8 +105,7 @@ export class AuthorizationError
  * Open producers and consumers can meet it after a deletion:
  *
  * - If a topic without partitions is deleted, they go on if the broker creates the topic again automatically, and
- *   otherwise fail. On the new topic, consumers begin at their `initialPosition`, or at the earliest message if they
- *   had lost their connection.
+ *   otherwise fail. Consumers read the new topic from its first message.
  * - They fail if a partitioned topic is deleted, or if a topic is created again with fewer partitions, or with
  *   partitions where it had none. A consumer of several topics doesn't fail, but waits for that topic to return.
  *

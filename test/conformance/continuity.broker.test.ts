@@ -6,6 +6,7 @@ import { ofPulsar } from "./broker.ts"
 import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
 import { damage } from "./damage.ts"
+import { deletions } from "./deletions.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
 import { missed } from "./missed.ts"
 import { nonDurable } from "./nonDurable.ts"
@@ -18,6 +19,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   const broker = ofPulsar(given.serviceUrl, given.adminUrl)
   const api = admin(given.adminUrl)
   continuity("continuity on Pulsar", () => broker, () => api)
+  deletions("deletions on Pulsar", () => broker, () => api)
   beyondEnd("ids beyond the end on Pulsar", () => broker)
   nonDurable("non-durable redelivery on Pulsar", () => broker)
   missed("missed messages on Pulsar", () => broker, () => api, true)

@@ -7,6 +7,7 @@ import { ofTestBroker } from "./broker.ts"
 import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
 import { damage } from "./damage.ts"
+import { deletions } from "./deletions.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
 import { missed } from "./missed.ts"
 import { nonDurable } from "./nonDurable.ts"
@@ -24,6 +25,7 @@ beforeAll(async () => {
 afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 
 continuity("continuity on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
+deletions("deletions on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 beyondEnd("ids beyond the end on the TestBroker", () => ofTestBroker(broker))
 nonDurable("non-durable redelivery on the TestBroker", () => ofTestBroker(broker))
 ledgerEnds("ledger ends on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
