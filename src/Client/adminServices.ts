@@ -3,6 +3,7 @@
  * its key.
  */
 import * as Context from "effect/Context"
+import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import type { PulsarError } from "../PulsarError.ts"
@@ -40,6 +41,8 @@ interface Services {
   readonly isCompacted?: (partition: string) => Effect.Effect<boolean, PulsarError>
   /** Whether a retention, or a durable subscription on each partition, keeps the topic's messages. */
   readonly isKept?: (topic: string) => Effect.Effect<boolean, PulsarError>
+  /** After how long the broker deletes the topic's subscriptions, and with them its messages. Undefined if it doesn't. */
+  readonly subscriptionExpiry?: (topic: string) => Effect.Effect<Duration.Duration | undefined, PulsarError>
 }
 
 const Admin = Context.Service<Services>(adminKey)

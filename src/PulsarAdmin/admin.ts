@@ -466,6 +466,8 @@ export interface Service {
   readonly isCompacted?: (partition: string) => Call<boolean>
   /** @internal */
   readonly isKept?: (topic: string) => Call<boolean>
+  /** @internal */
+  readonly subscriptionExpiry?: (topic: string) => Call<Duration.Duration | undefined>
   /**
    * Any other request, with the same credentials, retries and errors. `path` follows `/admin/v2/`, unless it begins with a
    * slash. `body` is sent as JSON. Gives the answer's JSON, or its text when the answer is not JSON. A whole number beyond

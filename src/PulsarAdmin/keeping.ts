@@ -1,7 +1,10 @@
 /** Finds out whether the broker keeps a message that is sent to a topic. */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
+import * as TopicName from "../TopicName.ts"
 import type { Call, TopicPolicies, Topics } from "./admin.ts"
+import type { Rest } from "./rest.ts"
 import { compactionSubscription } from "./verdict.ts"
 
 /** Whether a retention keeps anything. A missing limit is no limit. */
@@ -17,4 +20,23 @@ export const isKept = (topics: Topics) => (topic: string): Call<boolean> =>
         Object.entries(subscriptions).some(([name, { durable }]) => durable && name !== compactionSubscription)
       )
     return isSubscribed ? Effect.succeed(true) : Effect.map(topics.retention(topic), keepsMessages)
+  })
+
+const BrokerDefault = Schema.Struct({ subscriptionExpirationTimeMinutes: Schema.NumberFromString })
+
+/**
+ * After how long without a consumer the broker deletes the topic's subscriptions. Undefined if it doesn't, or if a retention or a
+ * connected consumer keeps the messages. Only a superuser may read the broker's default, so for other roles that counts as none.
+ */
+export const subscriptionExpiry = (rest: Rest, topics: Topics) =>
+  Effect.fnUntraced(function*(topic: string) {
+    const path = `namespaces/${TopicName.namespaceIn(topic)}/subscriptionExpirationTime`
+    const minutes = (yield* rest.get(Schema.NullishOr(Schema.Number), path)) ??
+      (yield* rest.get(BrokerDefault, "brokers/configuration/runtime").pipe(
+        Effect.match({ onSuccess: (it) => it.subscriptionExpirationTimeMinutes, onFailure: () => 0 })
+      ))
+    if (minutes <= 0 || keepsMessages(yield* topics.retention(topic))) return undefined
+    const { subscriptions } = yield* topics.stats(topic)
+    const isConsumed = Object.values(subscriptions).some(({ consumers, durable }) => durable && consumers.length > 0)
+    return isConsumed ? undefined : Duration.minutes(minutes)
   })

@@ -281,6 +281,27 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       assert.deepStrictEqual(yield* notesOf(name), [["letters_expire", dlq]])
     })
 
+    test(
+      "stats tells of an expiry of the dead letters' subscription, unless a consumer or a retention keeps them",
+      function*(admin) {
+        const namespace = `public/notes-${randomUUID()}`
+        yield* admin.namespaces.create(namespace)
+        yield* admin.request("POST", `namespaces/${namespace}/subscriptionExpirationTime`, 90)
+        const [name, dlq, retry] = ["t", "t-s-DLQ", "t-s-RETRY"].map((local) => `persistent://${namespace}/${local}`)
+        for (const topic of [name, dlq, retry]) yield* admin.subscriptions.create(topic, "s")
+        for (const topic of [name, dlq]) assert.deepStrictEqual(yield* notesOf(topic), [["letters_expire", dlq]])
+        yield* Effect.scoped(Effect.gen(function*() {
+          yield* Consumer.make({ topic: texts(dlq), subscription: "s" })
+          assert.deepStrictEqual(yield* notesOf(name), [])
+        }))
+
+        const shown = `${yield* cli("stats", name, "--interval", "0")}`
+        const cure = /^note: .* no consumer for 1h 30m, .*; run effect-pulsar (.*)$/m.exec(shown)![1]
+        yield* cli(...cure.split(" "), "--yes")
+        assert.deepStrictEqual(yield* notesOf(name), [])
+      }
+    )
+
     test("stats and letters tell of a topic whose messages nothing keeps", function*(admin, name) {
       const [retained, compacted] = [`${name}-retained`, `${name}-compacted`]
       for (const topic of [name, retained, compacted]) yield* admin.topics.create(topic)

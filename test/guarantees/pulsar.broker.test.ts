@@ -2,15 +2,17 @@
  * Statements of the manual about what Pulsar itself removes or delivers, which TestBroker can't prove, and samples of the table of sending.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect } from "effect"
+import { Clock, Effect, Layer } from "effect"
+import { FetchHttpClient } from "effect/http"
 import { randomUUID } from "node:crypto"
 import { inject } from "vitest"
-import { Codec, Consumer, Producer, Reader, Topic } from "../../src/index.ts"
+import { Codec, Consumer, Producer, PulsarAdmin, Reader, Topic } from "../../src/index.ts"
 import { ofPulsar } from "../conformance/broker.ts"
 import { readAll, values } from "../conformance/continuity.ts"
 import { idOf, needs, receiveN, testOn, textTopic } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
 import { eventually } from "../support/eventually.ts"
+import { logged } from "../Warnings/support.ts"
 import { keepsBytes, sinkLeavesNoHole, sinkStops, slowStore, tightMemory } from "./sendingChecks.ts"
 import { ways, wrappers } from "./sendingWays.ts"
 
@@ -68,6 +70,36 @@ describe.skipIf("missing" in given).concurrent("a real Pulsar", () => {
       yield* eventually("expired", expire, (all) => all.every((n) => n === 0))
       assert.deepStrictEqual(yield* Effect.promise(() => backlogs(spared)), [1, 1, 1])
     }))
+
+  test("a start warns of an expiry without a retention, and a later dead letter makes its subscription again", () =>
+    logged(Effect.fnUntraced(function*(log) {
+      const namespace = `public/expiry-${randomUUID()}`
+      yield* Effect.promise(() => api.createNamespace(namespace))
+      yield* Effect.promise(() => api.request("POST", `namespaces/${namespace}/subscriptionExpirationTime`, 1))
+      const topic = texts(`persistent://${namespace}/t`)
+      const letters = `${topic.name}-s-DLQ`
+      const clock = yield* Clock.Clock
+      let skippedNanos = 0n
+      const skipping: Clock.Clock = Object.assign(Object.create(clock), {
+        monotonicTimeNanosUnsafe: () => clock.monotonicTimeNanosUnsafe() + skippedNanos
+      })
+      const services = yield* Layer.build(
+        Layer.provide(PulsarAdmin.layer({ adminUrl: given.adminUrl }), FetchHttpClient.layer)
+      )
+      const consumer = yield* Consumer.make({ topic, ...shared, deadLetter: {} }).pipe(
+        Effect.provideService(Clock.Clock, skipping),
+        Effect.provideContext(services)
+      )
+      yield* eventually("the warning", async () => log.codes(), (codes) => codes.includes("letters_expire"))
+      const producer = yield* Producer.make({ topic })
+      const writeLetter = Effect.andThen(producer.send("bad"), Effect.flatMap(consumer.receive, consumer.deadLetter))
+      yield* writeLetter
+      // The expiry does the same, but only after minutes.
+      yield* Effect.promise(() => api.run(({ subscriptions }) => subscriptions.delete(letters, "s")))
+      skippedNanos = 30_000_000_000n
+      yield* writeLetter
+      assert.hasAllKeys((yield* Effect.promise(() => api.stats(letters))).subscriptions, ["s"])
+    })))
 
   for (const initialSubscription of [undefined, false] as const) {
     const isKept = initialSubscription === undefined

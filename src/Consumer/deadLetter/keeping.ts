@@ -9,6 +9,8 @@ import { findAdminService } from "../../Client/adminServices.ts"
 import { isTopicFull, isTopicNotFound, withoutRemedy } from "../../Client/connection/serverError.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
+import { letterExpiryText } from "../../Warnings/letterExpiry.ts"
+import { logWarning } from "../../Warnings/log.ts"
 import { ofNonDurableConsumers, type Policy, topicFor } from "./policy.ts"
 
 type Open<A> = (initialSubscription: string | undefined) => Effect.Effect<A, PulsarError.PulsarError, Scope.Scope>
@@ -84,7 +86,7 @@ export const makeOpenKept = Effect.fnUntraced(function*({ initialSubscription, i
 
 /**
  * Opens and closes a producer on each dead letter topic, which creates the topic and its subscription. Only a definite refusal fails.
- * After any other outcome the first letter tries again.
+ * After any other outcome the first letter tries again. An admin client is asked in the background whether the subscription expires.
  */
 export const checkKeeping = Effect.fnUntraced(function*(
   policy: Policy,
@@ -92,10 +94,15 @@ export const checkKeeping = Effect.fnUntraced(function*(
   open: (topic: string) => Effect.Effect<unknown, PulsarError.PulsarError, Scope.Scope>
 ) {
   if (policy.initialSubscription === undefined) return
-  const { internals: { lookup, operationTimeout } } = yield* PulsarClient
+  const { internals: { clusters, lookup, operationTimeout } } = yield* PulsarClient
+  const expiryOf = clusters.hasSeveral ? undefined : yield* findAdminService("subscriptionExpiry")
+  const warnOfExpiry = Effect.fnUntraced(function*(topic: string) {
+    const expiry = expiryOf && (yield* expiryOf(topic))
+    if (expiry !== undefined) yield* logWarning("letters_expire", topic, letterExpiryText(topic, expiry))
+  })
   const check = (topic: string) =>
     Effect.catch(
-      Effect.scoped(open(topic)),
+      Effect.andThen(Effect.scoped(open(topic)), Effect.forkScoped(Effect.ignore(warnOfExpiry(topic)))),
       (error) =>
         definiteRefusals.has(error.reason._tag)
           ? Effect.fail(PulsarError.make("subscribe", error.reason, topic))

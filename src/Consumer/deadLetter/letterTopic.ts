@@ -46,7 +46,15 @@ interface Attempt {
   readonly scope: Scope.Closeable
   /** The sends that use the producer or wait for it. */
   sends: number
+  /** The monotonic time from which no further send uses it. */
+  retiresAt: number
 }
+
+/**
+ * How long a producer is used. Only a new one creates the subscription that keeps the letters, and the broker deletes a subscription
+ * without consumers after the namespace's `subscriptionExpirationTime`, which is at least a minute.
+ */
+const maxAgeMillis = 30_000
 
 /** The most producers per dead letter or retry topic, one per schema. Beyond that the least recently used idle ones are closed. */
 const maxProducers = 8
@@ -60,8 +68,8 @@ const keepsProducer = (error: PulsarError.PulsarError): boolean =>
   error.isRetryable || ofTheMessage.has(error.reason._tag) || wasOverTopicLimit(error)
 
 /**
- * A dead letter or retry topic, with one producer per schema and packing. A producer is created on first use, and again after it
- * has failed for good. During the backoff after such a failure, a send that needs a new producer fails at once with the
+ * A dead letter or retry topic, with one producer per schema and packing. A producer is created on first use, and again when it
+ * is old or has failed for good. During the backoff after such a failure, a send that needs a new producer fails at once with the
  * same error.
  */
 export class LetterTopic {
@@ -103,10 +111,11 @@ export class LetterTopic {
   ): Effect.Effect<void, PulsarError.PulsarError> {
     return Effect.gen({ self: this }, function*() {
       const key = `${isStored(payload)} ${Object.values(packing)} ${schema.key}`
+      yield* this.retireOld
       if (!this.attempts.has(key) && this.failure !== undefined && this.pause > 0) return yield* this.failure
       const attempt = yield* Effect.acquireRelease(this.open(key, schema, packing), (attempt) => {
-        attempt.sends--
-        return this.closeSpare
+        const isRetired = --attempt.sends === 0 && this.attempts.get(key) !== attempt
+        return isRetired ? this.close(attempt, Exit.void) : this.closeSpare
       })
       const producer = yield* Deferred.await(attempt.producer)
       const options = producer.lacksSchema === true && schema.reference !== undefined
@@ -130,6 +139,14 @@ export class LetterTopic {
     return Effect.forEach(spare, (attempt) => this.close(attempt, Exit.void), { discard: true })
   })
 
+  /** A producer that still has sends is closed by the last of them. */
+  private readonly retireOld: Effect.Effect<void> = Effect.suspend(() => {
+    const now = monotonicMillis(this.deps.clock)
+    const old = [...this.attempts.values()].filter(({ retiresAt }) => retiresAt <= now)
+    for (const { key } of old) this.attempts.delete(key)
+    return Effect.forEach(old.filter(({ sends }) => sends === 0), (it) => this.close(it, Exit.void), { discard: true })
+  })
+
   private close({ scope }: Attempt, exit: Exit.Exit<unknown, unknown>) {
     return Effect.forkIn(Scope.close(scope, exit), this.deps.scope, { startImmediately: true })
   }
@@ -148,12 +165,19 @@ export class LetterTopic {
         current.sends++
         return current
       }
-      const { produce, scope } = this.deps
-      const attempt: Attempt = { key, producer: Deferred.makeUnsafe(), scope: Scope.forkUnsafe(scope), sends: 1 }
+      const { clock, produce, scope } = this.deps
+      const attempt: Attempt = {
+        key,
+        producer: Deferred.makeUnsafe(),
+        scope: Scope.forkUnsafe(scope),
+        sends: 1,
+        retiresAt: Infinity
+      }
       this.attempts.set(key, attempt)
       yield* this.closeSpare
       yield* Effect.flatMap(info, (schema) => produce(schema, packing)).pipe(
         Scope.provide(attempt.scope),
+        Effect.tap(() => Effect.sync(() => attempt.retiresAt = monotonicMillis(clock) + maxAgeMillis)),
         Effect.onError((cause) => this.drop(attempt, Exit.failCause(cause))),
         Deferred.into(attempt.producer),
         Effect.forkIn(scope, { startImmediately: true })

@@ -559,7 +559,7 @@ export const openLetterWriter = Effect.fnUntraced(function*(
       produceWithSchema((codec) => produce(name, initialSubscription, codec, packing), schema).pipe(
         Effect.provideService(PulsarClient, client)
       )
-    return name === policy.retryTopic ? open(undefined) : openKept(name, open)
+    return name === policy.retryTopic ? open(policy.subscription) : openKept(name, open)
   }
   yield* Transaction.outside(checkKeeping(policy, [...codecs.keys()], (name) => producerOn(name)(undefined, {})))
   return new LetterWriter({

@@ -13,6 +13,7 @@ import { concurrency, decode } from "../../PulsarAdmin/rest.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import * as TopicName from "../../TopicName.ts"
 import { policyCommand, quoted, subscribeCommand } from "../../Warnings/commandText.ts"
+import { letterExpiryText } from "../../Warnings/letterExpiry.ts"
 import { fullName, shortName } from "../output/table.ts"
 
 export interface Note {
@@ -39,6 +40,8 @@ interface Facts {
   readonly clusters: ReadonlyArray<string>
   /** The dead letter and retry topics of the subscriptions. */
   readonly letterTopics: ReadonlyArray<{ readonly topic: string; readonly ttl: number }>
+  /** The dead letter topics whose subscriptions expire. */
+  readonly expiring: ReadonlyArray<{ readonly topic: string; readonly expiry: Duration.Duration }>
 }
 
 const ttlText = (seconds: number) => `a TTL of ${Duration.format(Duration.seconds(seconds))}`
@@ -62,6 +65,9 @@ const notesOf = (facts: Facts): ReadonlyArray<Note> => {
         `run ${policyCommand(shortName(one.topic), "ttl=0")}`,
       { topic: one.topic }
     )
+  }
+  for (const one of facts.expiring) {
+    add("letters_expire", letterExpiryText(shortName(one.topic), one.expiry), { topic: one.topic })
   }
   // A topic that was compacted by hand has the durable subscription __compaction.
   if (durable.length === 0 && !facts.hasRetention && facts.compactionThreshold <= 0 && isLocal) {
@@ -137,6 +143,14 @@ const letterTopicsOf = Effect.fnUntraced(
   Effect.orElseSucceed(() => [])
 )
 
+/** A retry topic is left out, because its subscription has the same consumers as the main one. */
+const expiringOf = ({ subscriptionExpiry }: PulsarAdmin.Service, topics: ReadonlyArray<string>) =>
+  Effect.forEach(
+    topics.filter((topic) => !topic.endsWith("-RETRY")),
+    (topic) => Effect.map(subscriptionExpiry!(topic), (expiry) => expiry === undefined ? [] : [{ topic, expiry }]),
+    { concurrency }
+  ).pipe(Effect.map((all) => all.flat()), Effect.orElseSucceed(() => []))
+
 /**
  * Gives no notes unless the broker tells all four policies, because a guess would be a false alarm. They are asked one by one, so a
  * role that may not read them causes one refusal.
@@ -156,7 +170,8 @@ export const findNotes = Effect.fnUntraced(
       hasRetention: Effect.map(admin.topics.retention(topic), keepsMessages)
     })
     const letterTopics = holdsLetters ? [] : yield* letterTopicsOf(admin, topic, stats)
-    return notesOf({ ...policies, topic, stats, holdsLetters, letterTopics })
+    const expiring = yield* expiringOf(admin, holdsLetters ? [topic] : letterTopics.map((one) => one.topic))
+    return notesOf({ ...policies, topic, stats, holdsLetters, letterTopics, expiring })
   },
   Effect.orElseSucceed((): ReadonlyArray<Note> => [])
 )

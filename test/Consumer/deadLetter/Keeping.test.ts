@@ -11,6 +11,49 @@ const deadTopic = `${topicName}-s-DLQ`
 const subscribe = Consumer.make({ topic, subscription: "s", deadLetter: {} })
 const refusal = TestBroker.replyError("NotAllowedError", "Could not create the initial subscription")
 
+describe("a subscription that the broker has deleted", () => {
+  const unsubscribe = (name: string) =>
+    PulsarAdmin.PulsarAdmin.use((admin) => admin.subscriptions.delete(name, "s", { force: true }))
+
+  test(
+    "is made again by a dead letter after 30 seconds, whose producer replaces the old one",
+    function*({ broker, plain }) {
+      const consumer = yield* subscribe
+      const writeLetter = Effect.suspend(() => (plain("bad"), Effect.flatMap(consumer.receive, consumer.deadLetter)))
+      yield* Effect.all([writeLetter, pass(29), writeLetter])
+      assert.lengthOf(commandsOf(broker, "PRODUCER"), 2, "the start's, and one for both letters")
+      yield* Effect.all([unsubscribe(deadTopic), pass(1), writeLetter, pass(1)])
+      const { publishers, subscriptions } = broker.stats(deadTopic)
+      assert.deepStrictEqual([Object.keys(subscriptions), publishers.length], [["s"], 1])
+    }
+  )
+
+  test("doesn't cost a letter that the old producer is still sending", function*({ broker, plain }) {
+    const consumer = yield* subscribe
+    const writeLetter = Effect.suspend(() => (plain("bad"), Effect.flatMap(consumer.receive, consumer.deadLetter)))
+    yield* Effect.all([writeLetter, pass(20)])
+    broker.withholdReceipts(deadTopic)
+    const first = yield* Effect.tap(fork(writeLetter), pass(11))
+    const second = yield* Effect.tap(fork(writeLetter), pass(1))
+    assert.lengthOf(broker.stats(deadTopic).publishers, 2)
+    broker.releaseReceipts()
+    yield* Effect.all([Fiber.joinAll([first, second]), pass(1)])
+    assert.deepStrictEqual([storedOn(broker, deadTopic).length, broker.stats(deadTopic).publishers.length], [3, 1])
+  })
+
+  test("is made again by a retry message while the consumer can't subscribe there", function*({ broker, plain }) {
+    const retryTopic = `${topicName}-s-RETRY`
+    const consumer = yield* Consumer.make({ topic, subscription: "s", deadLetter: { retryTopic: true } })
+    const retry = Effect.suspend(
+      () => (plain("bad"), Effect.flatMap(consumer.receive, (it) => consumer.reconsumeLater(it, "1 hour")))
+    )
+    yield* retry
+    broker.on("SUBSCRIBE", "always", TestBroker.replyError("ConsumerBusy"))
+    yield* Effect.all([unsubscribe(retryTopic), pass(30), retry])
+    assert.hasAllKeys(broker.stats(retryTopic).subscriptions, ["s"])
+  })
+})
+
 describe("the check of the dead letters' subscription", () => {
   for (
     const [what, action] of [
