@@ -97,6 +97,19 @@ export const consuming: Record<string, Program> = {
     }
   },
 
+  "consume-recreated-topic": {
+    expected: "a1 b1 b2",
+    mayRepeat: true,
+    *run(world) {
+      const consumer = yield* subscribe(world, { initialPosition: "latest" })
+      yield* fill(world, "a1")
+      yield* Effect.flatMap(consumer.receive, note(world))
+      world.broker.deleteTopic(world.topic.name)
+      yield* fill(world, "b1 b2")
+      yield* Effect.raceFirst(consumer.run(note(world)), untilResults(world, 3))
+    }
+  },
+
   "dead-letter": {
     expected: "a1 b1 c1",
     mayRepeat: true,

@@ -118,6 +118,20 @@ export const reading: Record<string, Program> = {
     }
   },
 
+  "read-from-time-inside-upload": {
+    expected: "a2 a3",
+    *run(world) {
+      const put = (value: string, metadata: object) => world.broker.publishRaw(world.topic.name, metadata, value)
+      const upload = { publishTime: 2, uuid: "u", numChunksFromMsg: 2, totalChunkMsgSize: 2 }
+      put("a1", { publishTime: 1 })
+      put("u", { ...upload, chunkId: 0 })
+      put("a2", { publishTime: 6 })
+      for (const chunkId of [1, 1]) put("1", { ...upload, chunkId })
+      put("a3", { publishTime: 7 })
+      yield* readToEnd(world, { start: new Date(5) })
+    }
+  },
+
   "read-after-seek-to-time": {
     expected: "a3 a4 a5",
     *run(world) {

@@ -40,6 +40,18 @@ export const sending: Record<string, Program> = {
   "send-chunks": sends(chunked, false),
   "send-chunks-deduplicated": sends(chunked, true),
 
+  "send-after-unload-of-partition": {
+    expected: "a1 a2",
+    mayRepeat: true,
+    *run(world) {
+      const { api, broker, topic } = world
+      broker.createPartitionedTopic(topic.name, 1)
+      const producer = yield* api.Producer.make({ topic })
+      const sends = Effect.all([producer.send("a1"), Effect.sync(() => broker.unload(topic.name)), producer.send("a2")])
+      yield* Effect.ensuring(sends, Effect.orDie(noteStored(world)))
+    }
+  },
+
   "send-across-split": {
     expected: five,
     mayRepeat: true,
