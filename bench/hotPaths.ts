@@ -20,7 +20,7 @@ const cpuOf = Effect.fnUntraced(function*(work: Effect.Effect<unknown, unknown>)
 for (const [name, , path] of paths) {
   await Effect.gen(function*() {
     const producer = yield* Producer.make({ topic })
-    const consumer = yield* Consumer.make({ topic, subscription: "s" })
+    const consumer = yield* Consumer.make({ topic, subscription: "s", maxMessagesPerPull: 500 })
     let lowest = Infinity
     for (let round = 0; round < 3; round++) {
       yield* producer.sendAll(values)

@@ -32,7 +32,7 @@ describe("the cost of a message", () => {
     it.live(`${name}: forks no fiber, and takes at most ${maxSteps} Effect steps`, () =>
       Effect.gen(function*() {
         const producer = yield* Producer.make({ topic })
-        const consumer = yield* Consumer.make({ topic, subscription: "s" })
+        const consumer = yield* Consumer.make({ topic, subscription: "s", maxMessagesPerPull: 500 })
         for (let round = 0; round < 3; round++) {
           yield* producer.sendAll(values)
           const { fibers, steps } = yield* costOf(path(producer, consumer))

@@ -47,6 +47,8 @@ export interface Part {
   readonly endsWithSeal?: boolean
   /** Whether the last message id that the broker names can be outdated. */
   readonly lastIdLags?: boolean
+  /** Whether a session of its own searches for a start time, and passes only the position on. */
+  readonly findsTimeApart?: boolean
   /** Whether the keys of a batch always belong to one Key_Shared consumer. */
   readonly groupsKeys?: boolean
   /** Whether the client always learns that the topic was deleted and made again. */
@@ -72,6 +74,7 @@ export const partOfSegment = ({ topic: baseTopic }: Layout, { id, topic }: Segme
   isPersistent: true,
   endsWithSeal: true,
   lastIdLags: true,
+  findsTimeApart: true,
   groupsKeys: true,
   showsRecreation: true,
   // A scalable transaction commits an acknowledgement on a former partition, and the broker never applies it.

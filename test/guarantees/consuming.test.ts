@@ -339,7 +339,7 @@ describe("a subscription that changes", () => {
     assert.deepStrictEqual(broker.violations, [])
   })
 
-  test("a consumer goes on at its initialPosition when its topic is created again", function*(on) {
+  test("a consumer goes on at the earliest message when its topic is created again", function*(on) {
     const [earliest, latest] = yield* Effect.forEach(
       ["earliest", "latest"] as const,
       (initialPosition) => on.consume({ subscription: initialPosition, initialPosition })
@@ -348,7 +348,7 @@ describe("a subscription that changes", () => {
     on.plain("early")
     yield* pass(2)
     on.plain("late")
-    assert.deepStrictEqual([yield* rest(earliest), yield* rest(latest)], [["early", "late"], ["late"]])
+    assert.deepStrictEqual([yield* rest(earliest), yield* rest(latest)], [["early", "late"], ["early", "late"]])
   })
 
   test("a consumer goes on at the earliest message when its topic is created again during an outage", function*(on) {

@@ -6,6 +6,7 @@
  * latest message it would skip what was sent meanwhile. The exception is an operator's forced unsubscribe, which must not replay the
  * whole retention. Its signs are that the broker closes the consumer, takes it back at once, and still has a ledger that it knows.
  */
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection/connection.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
@@ -19,7 +20,7 @@ const { InitialPosition, SubType } = pulsar.proto.CommandSubscribe
 
 /** The shortest `subscriptionExpirationTime` that a namespace can have. */
 const shortestExpiryMillis = 60_000
-/** How long the question for the topic's first ledger may hold up a resubscribe. */
+/** The longest time for which the question for the topic's first ledger holds up a resubscribe. */
 const patienceMillis = 5000
 
 /** What the session knew when the broker closed it unasked. */
@@ -50,19 +51,19 @@ export class Recreation extends SessionComponent {
   }
 
   /** Sets `overridesLatest` for a subscribe on this connection. */
-  choose(connection: Connection): Effect.Effect<void> {
+  choose(connection: Connection, limit: Duration.Duration): Effect.Effect<void> {
     const { closed, deps: { position: { continuity }, subscription, timers } } = this
     this.overridesLatest = this.beginsAtLatest && subscription.subscribedOn !== undefined
     if (!this.overridesLatest || closed?.connection !== connection || timers.now - closed.at >= shortestExpiryMillis) {
       return Effect.void
     }
-    return Effect.map(this.startOfTopic(connection), (start) => {
+    return Effect.map(this.startOfTopic(connection, Math.min(patienceMillis, Duration.toMillis(limit))), (start) => {
       this.overridesLatest = start === undefined || isEnd(start) || !continuity.hasReached(start)
     })
   }
 
   /** The position before the topic's first stored entry. Undefined if the topic is missing, or the broker doesn't say. */
-  private startOfTopic(connection: Connection): Effect.Effect<EntryId | undefined> {
+  private startOfTopic(connection: Connection, millis: number): Effect.Effect<EntryId | undefined> {
     const opened = subscribeTemporarily(this.deps.subscription.askerOn(connection), {
       from: earliest,
       purpose: "start"
@@ -71,7 +72,7 @@ export class Recreation extends SessionComponent {
     return Effect.flatMap(opened, ({ close, last }) => Effect.tap(last, close)).pipe(
       Effect.scoped,
       Effect.map(({ mark }) => mark),
-      Effect.raceFirst(Effect.as(connection.waitOnBroker(patienceMillis), undefined)),
+      Effect.raceFirst(Effect.as(connection.waitOnBroker(millis), undefined)),
       Effect.orElseSucceed(() => undefined)
     )
   }

@@ -25,7 +25,8 @@ describe("many sessions", () => {
       yield* Effect.replicateEffect(TestClock.adjust(1000), 3)
       assert.strictEqual((yield* (yield* PulsarClient.PulsarClient).connection.state)._tag, "Connected")
       assert.strictEqual(count(broker, "PRODUCER"), 40)
-      assert.strictEqual(count(broker, "PARTITIONED_METADATA"), 1)
+      // One before they reopen, and one after. Those that reopen while that is in flight share a third.
+      assert.strictEqual(count(broker, "PARTITIONED_METADATA"), 3)
     })
   )
 

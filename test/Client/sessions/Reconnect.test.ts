@@ -172,7 +172,7 @@ describe("reconnecting to a broker that doesn't respond", () => {
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker], { operationTimeout: "1 second" })
-      const consumer = yield* client.consumer("t")
+      const consumer = yield* client.consumer("t", { initialPosition: "earliest" })
       yield* broker.received("FLOW")
       broker.clearLog()
       broker.on("SUBSCRIBE", 1, TestBroker.delay("1500 millis"))

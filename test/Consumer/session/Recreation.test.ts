@@ -24,7 +24,7 @@ describe("a subscription that is gone", () => {
       broker.deleteTopic(topicName)
       plain("new")
       assert.deepStrictEqual(yield* Effect.andThen(pass(8), rest(consumer)), ["new"])
-    })
+    }, { client: { operationTimeout: "2 seconds" } })
   }
 
   test("begins at the earliest message if the consumer was kept away for as long as an expiry takes", function*(stage) {
