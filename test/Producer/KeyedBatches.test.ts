@@ -183,7 +183,7 @@ describe("Producer: batches by key", () => {
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const scope = yield* Scope.make()
-      const it = yield* Scope.provide(producer({ topic: textTopic, batching: byKey, sendTimeout: "3 seconds" }), scope)
+      const it = yield* Scope.provide(producer({ topic: textTopic, batching: byKey, sendTimeout: "6 seconds" }), scope)
       broker.withholdReceipts()
       const sending = yield* Effect.forkChild(it.sendAll(texts(6), (_, i) => ({ key: `${i % 2}` })))
       const flush = yield* Effect.forkChild(it.flush)
