@@ -63,9 +63,9 @@ export const openProducer = Effect.fnUntraced(function*<A>(
     isTraced ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain) : plain
   )
   if (direct !== undefined && !isTraced) {
-    directSends.set(calls.send, (value, given, resume) => {
+    directSends.set(calls.send, (value, given, resume, sends) => {
       const options = meantOptions(given)
-      return isMarked(options) ? resume(calls.send(value, options)) : direct(value, options, resume)
+      return isMarked(options) ? resume(calls.send(value, options)) : direct(value, options, resume, sends)
     })
   }
 

@@ -31,7 +31,7 @@ import { MultiProducer, type MultiProducerOptions, Producer, type ProducerOption
 import { Reader, type ReaderOptions, TableView, type TableViewOptions } from "./reader.ts"
 import type { Connection } from "./resource.ts"
 import { type ClientOptions, start } from "./start.ts"
-import { fromAsync, transactions, UserContext } from "./userCode.ts"
+import { fromAsync, openSends, transactions, UserContext } from "./userCode.ts"
 
 const closedError = (operation: string) => PulsarError.alreadyClosed(operation, "the client is closed")
 
@@ -53,8 +53,8 @@ export class Client implements AsyncDisposable {
   readonly #owned = new Set<Lifetime>()
   readonly #transactions = new Set<Promise<unknown>>()
   readonly #abandonStart = new AbortController()
-  /** The async context of the client's construction, without a transaction. */
-  readonly #ownContext = transactions.run(undefined, captureAsyncContext)
+  /** The async context of the client's construction, without a transaction or a handler's call. */
+  readonly #ownContext = openSends.run(undefined, () => transactions.run(undefined, captureAsyncContext))
   #starting: Promise<Lifetime> | undefined
   #life: Lifetime | undefined
   #closing: Promise<void> | undefined

@@ -25,6 +25,7 @@ import * as O from "../../options/rules.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction } from "../../Transaction/openTransaction.ts"
+import { type OpenSends, sendsOf, type Target } from "../forwarding/callersSends.ts"
 import { firstFailure, openProducer } from "../open.ts"
 import {
   checkStore,
@@ -60,6 +61,7 @@ type Use<A, B, E, R> = (producer: Producer<A>) => Effect.Effect<B, E, R>
 /** What a send has beyond a flush. */
 interface Send {
   readonly transaction?: OpenTransaction | undefined
+  readonly sends?: OpenSends | undefined
   /** Called if the send has to wait for its producer. It may refuse that with an error. */
   readonly beforeWaiting?: () => PulsarError.PulsarError | undefined
 }
@@ -72,6 +74,9 @@ const rules = O.struct<MultiOptions<unknown>>()({
   maxOpen: O.withDefault(O.integer(1), 1000),
   idleTimeout: O.withDefault(O.positiveDuration, "5 minutes")
 })
+
+/** Stands for each topic whose producer isn't open yet. */
+const unopened: Target = { awaitsBroker: true }
 
 const closedError = (topic?: string) => PulsarError.alreadyClosed("send", "the producer is closed", topic)
 
@@ -142,7 +147,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   const delayed = new Set<Completion<void, PulsarError.PulsarError>>()
 
   /** Runs a call with the topic's producer, after the earlier calls for that topic have begun. */
-  const using = <B, E, R>(topic: string, use: Use<A, B, E, R>, { beforeWaiting, transaction }: Send = {}) => {
+  const using = <B, E, R>(topic: string, use: Use<A, B, E, R>, { beforeWaiting, sends, transaction }: Send = {}) => {
     let slot: Slot<Member<A>> | undefined
     let ended: Completion<void, PulsarError.PulsarError> | undefined
     const begin = Effect.callback<B, E | PulsarError.PulsarError, R>((resume) => {
@@ -153,7 +158,9 @@ export const openMulti = Effect.fnUntraced(function*<A>(
       const begun = new Completion()
       transaction?.gate.expect(begun)
       delayed.add(ended = new Completion())
+      sends?.count(unopened, 1)
       const withdraw = pool.wait(topic, (result) => {
+        sends?.count(unopened, -1)
         slot = Result.getOrUndefined(result)
         resume(
           Result.isFailure(result) ? Effect.fail(result.failure) : Effect.suspend(() => use(slot!.producer!.producer))
@@ -210,6 +217,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
       let value = given
       return using(topic.success, (producer) => send(producer, value), {
         transaction: fiber.getRef(CurrentTransaction),
+        sends: sendsOf(fiber),
         beforeWaiting: () => {
           value = keep(given)
           return queueFull(topic.success)

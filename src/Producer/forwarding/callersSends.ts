@@ -1,0 +1,82 @@
+/**
+ * Lets a send tell the call of a handler that has made it. A call that fails while such a send waits for its broker is not its message's
+ * fault, although no error of the send has reached it.
+ */
+import * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import type * as Fiber from "effect/Fiber"
+import { immediateExit } from "../../internal/effectInternals.ts"
+
+/** Where a send goes. */
+export interface Target {
+  /** Whether it lacks its connection, or its broker's answer, at this moment. */
+  readonly awaitsBroker: boolean
+}
+
+type Resume<A, E> = (rest: Effect.Effect<A, E>) => void
+
+/** The sends of one call that have no result. An interrupted one stays, because a time limit ends it just before the call fails. */
+export class OpenSends {
+  /** With the number of sends to each. */
+  private targets: Map<Target, number> | undefined
+
+  get awaitBroker(): boolean {
+    return this.targets?.keys().some(({ awaitsBroker }) => awaitsBroker) === true
+  }
+
+  /** Counts a send from now until the effect has its result. */
+  during<A, E>(target: Target, rest: Effect.Effect<A, E>): Effect.Effect<A, E> {
+    if (immediateExit(rest) !== undefined) return rest
+    this.count(target, 1)
+    return Effect.onExit(rest, (exit) => {
+      if (!Exit.hasInterrupts(exit)) this.count(target, -1)
+      return Effect.void
+    })
+  }
+
+  /** Like `during`, for a send that calls back with its result, or with the effect that finishes it. */
+  untilResumed<A, E>(target: Target, resume: Resume<A, E>): Resume<A, E> {
+    this.count(target, 1)
+    return (rest) => {
+      this.count(target, -1)
+      resume(this.during(target, rest))
+    }
+  }
+
+  count(target: Target, change: 1 | -1): void {
+    const targets = this.targets ??= new Map()
+    const count = (targets.get(target) ?? 0) + change
+    if (count === 0) targets.delete(target)
+    else targets.set(target, count)
+  }
+}
+
+/** One worker of a loop. Its calls share it, so that a call without a send needs no context of its own. */
+export class Caller {
+  private own: OpenSends | undefined
+
+  constructor(sends?: OpenSends) {
+    this.own = sends
+  }
+
+  /** Those of the present call. */
+  get sends(): OpenSends {
+    return this.own ??= new OpenSends()
+  }
+
+  /** Ends the present call. Returns its sends, unless nothing has asked for them. */
+  endCall(): OpenSends | undefined {
+    const { own } = this
+    this.own = undefined
+    return own
+  }
+}
+
+export const CurrentCaller = Context.Reference<Caller | undefined>("effect-pulsar/Producer/CurrentCaller", {
+  defaultValue: () => undefined
+})
+
+/** Undefined outside a handler. */
+export const sendsOf = (fiber: Fiber.Fiber<unknown, unknown>): OpenSends | undefined =>
+  fiber.getRef(CurrentCaller)?.sends
