@@ -133,7 +133,7 @@ describe("the owners of a received message's facts", () => {
   })
 
   it("a reader takes messages and gives them back only through its supply", () => {
-    assert.deepStrictEqual(importing("Reader", /^Consumer\/(order|run|delivery|messages\/messageQueue)/), [])
+    assert.deepStrictEqual(importing("Reader", /^Consumer\/(order|run|delivery|queue)/), [])
   })
 })
 

@@ -309,12 +309,13 @@ const tables = [
   table<Consumer.ReceiveBatchOptions>("receiveBatch", onConsumer((it, options) => it.receiveBatch(options)), group),
   table<Consumer.RunOptions<string, never>>("run", onConsumer((it, options) => it.run(idle, options)), {
     ...loop,
+    concurrencyPerTopic: positiveCount,
     ordering: choice
   }),
   table<Consumer.RunBatchesOptions<string, never>>(
     "runBatches",
     onConsumer((it, options) => it.runBatches(idle, options)),
-    { ...group, ...loop, ordering: choice }
+    { ...group, ...loop, concurrencyPerTopic: positiveCount, ordering: choice }
   ),
   table<Consumer.RunTransactionsOptions>(
     "runTransactions",

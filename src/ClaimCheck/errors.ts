@@ -62,11 +62,12 @@ export class ClaimNotFoundError extends Schema.TaggedError<ClaimNotFoundError>(`
  * | the store | a consumer | a reader | a table view |
  * | --- | --- | --- | --- |
  * | lacks the object, or it is damaged | follows `onUndecodable` | follows `onUndecodable` | follows `onUndecodable` |
- * | has an outage: it is down, throttles, or fails in an unknown way | nacks, and makes no dead letter | fails with a retryable error, and stays at the message | keeps its values, warns and retries. `make` and `refresh` fail |
+ * | has an outage: it is down, throttles, or fails in an unknown way | tries again, and makes no dead letter | fails with a retryable error, and stays at the message | keeps its values, warns and retries. `make` and `refresh` fail |
  * | keeps refusing one object while it serves others | follows `onUndecodable` and `maxRedeliverCount`, but treats `"ack"` as `"nack"` | stays at the message. To get past it, use `deliveries` or `seek` | goes on and retries. Reads of that key fail meanwhile, unless `onUndecodable` is `"skip"` |
  *
  * - In all three cases, a table view with `onUndecodable: "fail"` fails.
- * - An outage's attempts raise `redeliveryCount`, so the handler gets fewer attempts afterwards, but at least one.
+ * - In `run`, `runBatches` and `runTransactions` the message pauses for 1 to 30 seconds, which uses no attempt. Other ways of receiving
+ *   nack it, which raises its `redeliveryCount`.
  *
  * @category errors
  */

@@ -9,6 +9,7 @@ import { type Activity, type ConsumerView, showView } from "../Client/observing/
 import type { MetricScope } from "../Client/observing/metricScope.ts"
 import { counter, gauge } from "../internal/metrics/metricNames.ts"
 import { type SharedMeter, sharedMetering } from "../internal/metrics/sharedMeter.ts"
+import type { Pause } from "./messages/entryRecord.ts"
 import type { HeldKey } from "./order/heldKeys.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
 import type { ReceiveStats } from "./stats.ts"
@@ -41,6 +42,10 @@ const oldestHeld = gauge(
 const outageMessages = gauge(
   "pulsar_consumer_outage_messages",
   "Messages that pause because a dependency or a send has had an outage"
+)
+const pausedMessages = gauge(
+  "pulsar_consumer_paused_messages",
+  "Messages that pause for retryAfter or the option retry"
 )
 const handlerFailures = counter(
   "pulsar_consumer_handler_failures",
@@ -102,7 +107,7 @@ interface Member {
 export interface Work {
   readonly countHandlers: () => number
   readonly heldKeys: () => ReadonlyArray<HeldKey>
-  readonly countOutageMessages: () => number
+  readonly countPaused: (...reasons: ReadonlyArray<Pause["reason"]>) => number
   readonly oldestUnsettled: () => ConsumerView["oldestUnsettled"]
 }
 
@@ -148,7 +153,8 @@ const meterSession = sharedMetering((shared: SharedMeter<Member>) => {
   shared.gauge(oldestUnsettled, ({ work }) => (work.oldestUnsettled()?.ageMillis ?? 0) / 1000, Math.max)
   shared.gauge(heldKeys, ({ work }) => work.heldKeys().length)
   shared.gauge(oldestHeld, ({ work }) => (work.heldKeys().at(0)?.ageMillis ?? 0) / 1000, Math.max)
-  shared.gauge(outageMessages, ({ work }) => work.countOutageMessages())
+  shared.gauge(outageMessages, ({ work }) => work.countPaused("outage"))
+  shared.gauge(pausedMessages, ({ work }) => work.countPaused("retryAfter", "retry"))
   for (const kind of ["error", "defect", "interrupted"] as const) {
     shared.counter(handlerFailures, ({ session }) => session.stats.handlerFailures[kind], { kind })
   }

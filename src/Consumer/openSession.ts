@@ -27,12 +27,12 @@ import { LetterWriter } from "./deadLetter/writer.ts"
 import { ChunkMemory } from "./messages/chunkMemory.ts"
 import type { Returning } from "./messages/deliveredEntry.ts"
 import { type DeliveryLog, oldestOf } from "./messages/deliveryLog.ts"
-import { MessageQueue } from "./messages/messageQueue.ts"
 import { SchemaCache } from "./messages/schemaCache.ts"
 import * as Metrics from "./metrics.ts"
 import type { CheckedOptions } from "./optionRules.ts"
 import type { Holds } from "./order/holds.ts"
 import * as TopicPosition from "./position.ts"
+import { MessageQueue } from "./queue/messageQueue.ts"
 import type { Runs } from "./run/activeRuns.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
 import type { Omission, ReaderHooks } from "./session/position/readerHooks.ts"
@@ -95,7 +95,7 @@ const prepare = Effect.fnUntraced(
     const runFork = yield* makeRunFork()
     const cache = new SchemaCache(clock)
     const parking = yield* makeParking(shared.assembler.options, options.encryption !== undefined, topic, runFork)
-    const memory = new ChunkMemory(settings.maxReceiveBytes, parking)
+    const memory = new ChunkMemory(settings.maxReceiveBytes, parking, (session) => shared.queue.isPassedOver(session))
     const earlyBudget = new Budget(settings.maxReceiveBytes)
     const starts = reading?.startOf(main)
     if (starts?._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", starts.failure, topic)
@@ -257,7 +257,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
   const work: Metrics.Work = {
     countHandlers: () => runs.countHandlers(session),
     heldKeys: () => shared.holds.heldKeys(session),
-    countOutageMessages: () => shared.holds.pauses.tickets.countForOutages(session),
+    countPaused: (...reasons) => shared.holds.pauses.count(session, ...reasons),
     oldestUnsettled: () => {
       const oldest = oldestOf([runs.oldestHandled(session), session.delivered.oldest])
       return oldest === undefined

@@ -2,8 +2,8 @@
 import type { Delivery } from "../Message.ts"
 import type { MessageDelivery } from "./delivery/delivery.ts"
 import { giveBack, type Session } from "./messages/deliveredEntry.ts"
-import type { MessageQueue } from "./messages/messageQueue.ts"
 import type { Why } from "./messages/whyReturned.ts"
+import type { MessageQueue } from "./queue/messageQueue.ts"
 
 /** `MessageDelivery` describes `most` and `take`. */
 export interface Supply<A> extends Pick<MessageDelivery<A>, "most" | "take"> {

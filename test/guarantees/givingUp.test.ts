@@ -393,7 +393,7 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
       yield* fork(attempt(() =>
         loop(consumer, ({ value }, context) => {
           if (calls.push(`${value}${context.attempt}`) === 1) throw new Error("down")
-        }, { retry: { times: 1, min: "2 seconds" } })
+        }, { concurrency: 2, retry: { times: 1, min: "2 seconds" } })
       ))
       yield* Effect.all([settle, broker.stop, pass(4)])
       assert.deepStrictEqual(calls, before)

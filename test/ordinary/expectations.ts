@@ -24,19 +24,15 @@ export const bounds: ReadonlyArray<Bound> = [
 ]
 
 /** Whoever mends one of these faults deletes its entry. */
-export const expectedFailures: ReadonlyArray<ExpectedFailure> = [
-  { name: "retry turns an outage into dead letters", cells: ["retrying/outage"], counts: ["deadLetters"] },
-  { name: "due messages take every turn on Shared", cells: ["throttled/deadTarget"], counts: ["waiting"] },
-  { name: "one full quota stops all tenants", cells: ["fanOut/deadTarget"], counts: ["waiting"] },
-  { name: "a timeout during a send's outage uses an attempt", cells: ["forwarder/outage"], counts: ["deadLetters"] },
-  {
-    name: "a wrapped error of a send uses an attempt",
-    cells: ["wrapping/outage", "wrapping/deadTarget"],
-    counts: ["deadLetters"]
-  },
-  { name: "the success of an ignored event ends an outage", cells: ["selective/outage"], counts: ["failedCalls"] },
-  { name: "one topic's pile-up stops all topics", cells: ["manyTenants/deadTarget"], counts: ["waiting"] }
-]
+export const expectedFailures: ReadonlyArray<ExpectedFailure> = []
 
 /** A release empties this list. */
-export const accepted: ReadonlyArray<AcceptedDifference> = []
+export const accepted: ReadonlyArray<AcceptedDifference> = [
+  // The pauses of `retry` slow the whole topic again, as they did before that release.
+  {
+    cells: ["retrying/deadTarget"],
+    count: "waiting",
+    upTo: 400,
+    upgradeStep: "raise `concurrency`, or return `{ retryAfter }` from `onFailure` in place of `retry`"
+  }
+]

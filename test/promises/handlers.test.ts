@@ -52,7 +52,7 @@ describe("an async handler", () => {
     void (await client.subscribe(work)).run(async ({ value }, { attempt }) => {
       calls.push(`${value}${attempt}`)
       if (value === "a" && attempt < 4) throw new Error("busy")
-    }, { retry: { times: Infinity, min: "1 minute", max: "3 minutes" } })
+    }, { concurrency: 2, retry: { times: Infinity, min: "1 minute", max: "3 minutes" } })
     await broker.advance("20 seconds")
     assert.deepStrictEqual(calls, ["a1", "b1"])
     for (const pause of ["41 seconds", "121 seconds", "181 seconds"] as const) await broker.advance(pause)

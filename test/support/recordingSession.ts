@@ -24,7 +24,7 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
       return this.epoch + this.movedAt + duplicates.revision
     },
     stats: new ReceiveStats(),
-    settings: partOf(topic),
+    settings: { ...partOf(topic), singleActive: false },
     schemas: { sourceOf: () => ({ answer: {} }) } as never,
     acks: {
       ackGuard: undefined,

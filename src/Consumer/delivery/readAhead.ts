@@ -12,7 +12,8 @@ import { Completion } from "../../internal/completion.ts"
 import { immediateExit, isEffect } from "../../internal/effectInternals.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { Session } from "../messages/deliveredEntry.ts"
-import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
+import type { MessageQueue } from "../queue/messageQueue.ts"
+import type { Undecoded } from "../queue/queued.ts"
 import type { Checked } from "../settings.ts"
 import type { Decoder } from "./decoder.ts"
 import {
@@ -51,6 +52,8 @@ interface Early<A> {
   /** Undefined after a failure. */
   readonly outcome: Completion<Decode<A> | undefined>
   readonly bytes: number
+  /** The value of `queue.taken` at its start. */
+  readonly since: number
   fiber?: Fiber.Fiber<unknown>
   /** The outcome of a codec that didn't have to wait. */
   immediate?: Decode<A>
@@ -108,6 +111,7 @@ export class ReadAhead<A> {
       )
     // The message's own fetch begins when its call waits, and should be the first in the store's queue.
     const mustYield = early === undefined && isEffect(prepared)
+    this.dropOvertaken()
     for (const work of this.choose()) this.start(work, mustYield)
     return prepared
   }
@@ -125,6 +129,15 @@ export class ReadAhead<A> {
     this.window = this.nextSearch = 0
     for (const message of this.queued.keys()) {
       if (session === undefined || message.received.session === session) this.onEnded(message, false)
+    }
+  }
+
+  /** The messages of a partition that has stopped would keep their places in the window, and slow all others down. */
+  private dropOvertaken(): void {
+    const oldest = this.deps.queue.taken - this.maxWindow * windowsPerSearch
+    for (const [message, { since }] of this.queued) {
+      if (since >= oldest) return
+      this.onEnded(message, false)
     }
   }
 
@@ -170,7 +183,7 @@ export class ReadAhead<A> {
   }
 
   private start({ bytes = 0, message, run }: Work<A>, mustYield: boolean): void {
-    const early: Early<A> = { outcome: new Completion(), bytes }
+    const early: Early<A> = { outcome: new Completion(), bytes, since: this.deps.queue.taken }
     this.queued.set(message, early)
     this.bytes += bytes
     const effect = run()

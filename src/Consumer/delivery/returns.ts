@@ -8,11 +8,12 @@
 import type { Delivery, Envelope } from "../../Message.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import { type Returning, stateOf } from "../messages/deliveredEntry.ts"
-import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
 import { State } from "../messages/messageState.ts"
 import { isSuperseded } from "../messages/standing.ts"
 import type { Why } from "../messages/whyReturned.ts"
 import type { Holds } from "../order/holds.ts"
+import type { MessageQueue } from "../queue/messageQueue.ts"
+import type { Undecoded } from "../queue/queued.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Decodings } from "./decodings.ts"
 

@@ -3,7 +3,7 @@
  * Stream's end would wait for ever. So a Stream that has emitted the whole backlog checks for termination itself.
  */
 import * as Effect from "effect/Effect"
-import type { MessageQueue } from "../messages/messageQueue.ts"
+import type { MessageQueue } from "../queue/messageQueue.ts"
 import type { Sessions } from "../sessions.ts"
 import type { UnsettledMessages } from "./unsettledMessages.ts"
 

@@ -8,6 +8,8 @@ import type { PulsarError } from "../../PulsarError.ts"
 export type PauseNote =
   /** An inbox could not record the message in its database, so it has not called the handler. */
   | { readonly _tag: "NoDatabase" }
+  /** One of the call's sends was waiting for its broker when the call failed. */
+  | { readonly _tag: "WaitingSend" }
   /** The option `retry` wants another call after this pause. */
   | { readonly _tag: "Retry"; readonly millis: number }
 

@@ -3,6 +3,8 @@
  *
  * Permits can't limit it: each partition needs at least one, and those granted for small messages may bring large ones. So new messages
  * are parked while this memory is full, and parked ones are read again as it empties, in the order of their arrival.
+ *
+ * Partitions that a loop has stopped keep their memory. If they have all of it, the others still get one message at a time.
  */
 import type { Parking } from "../spool/parking.ts"
 import type { DeliveredEntry, Session } from "./deliveredEntry.ts"
@@ -28,21 +30,27 @@ export class ChunkMemory {
   /** The size of the newest message, which may exceed the limit. */
   private newestBytes = 0
   private readonly sizes = new Map<DeliveredEntry, number>()
+  /** How many of those each session has. */
+  private readonly counts = new Map<Session, number>()
+  private readonly isStopped: (session: Session) => boolean
   /** The parked messages that have got memory. One always does, because the messages behind it can't free theirs. */
   private readonly admitted = new Set<DeliveredEntry>()
   private readonly claims = new Map<DeliveredEntry, Claim>()
 
-  constructor(maxReceiveBytes: number, parking: Parking) {
+  constructor(maxReceiveBytes: number, parking: Parking, isStopped: (session: Session) => boolean) {
+    this.isStopped = isStopped
     this.parking = parking
     this.limit = maxReceiveBytes || Infinity
   }
 
-  get isFull(): boolean {
-    return this.bytes - this.newestBytes > this.limit
+  isFullFor(session: Session): boolean {
+    return this.bytes - this.newestBytes > this.limit &&
+      (this.counts.has(session) || this.isStopped(session) || !this.counts.keys().every(this.isStopped))
   }
 
   /** Counts a message until `free`. */
   hold(received: DeliveredEntry, bytes: number): void {
+    if (!this.sizes.has(received)) this.count(received.session, 1)
     this.bytes += bytes - (this.sizes.get(received) ?? 0)
     this.newestBytes = bytes
     this.sizes.set(received, bytes)
@@ -78,14 +86,23 @@ export class ChunkMemory {
 
   private forget(received: DeliveredEntry): void {
     this.bytes -= this.sizes.get(received) ?? 0
-    this.sizes.delete(received)
+    if (this.sizes.delete(received)) this.count(received.session, -1)
     this.admitted.delete(received)
     this.claims.delete(received)
   }
 
-  private admitInTurn(): void {
+  private count(session: Session, change: 1 | -1): void {
+    const count = (this.counts.get(session) ?? 0) + change
+    if (count === 0) this.counts.delete(session)
+    else this.counts.set(session, count)
+  }
+
+  /** Also call it now and then while messages are parked, because a session may have stopped or gone on. */
+  admitInTurn(): void {
+    const isMoving = ({ session }: DeliveredEntry) => !this.isStopped(session)
     for (const [received, { bytes }] of this.claims) {
-      if (this.admitted.size > 0 && this.bytes + bytes > this.limit) return
+      if (!isMoving(received)) continue
+      if (this.bytes + bytes > this.limit && this.admitted.values().some(isMoving)) return
       this.admit(received)
     }
   }

@@ -4,15 +4,22 @@
  */
 import type { Event, State } from "./messageState.ts"
 
-/** The outage of one loop. */
-export interface LoopOutage {
-  readonly isOn: boolean
+/** What a loop's messages wait for after the action `"outage"`. `run/outage.ts` writes the fields. */
+export class LoopOutage {
+  /** Whether they are tried one at a time, instead of each at its own time. */
+  isOn = false
+  /** Whether a warning has named it. */
+  isLogged = false
 }
 
 /** A pause before the next attempt. */
 export interface Pause {
   /** Its end, by the monotonic clock. */
   readonly dueAt: number
+  /** Why it uses no attempt: the action `retryAfter`, the option `retry`, or an outage of a dependency or of one of the client's parts. */
+  readonly reason?: "retryAfter" | "retry" | "outage" | undefined
+  /** The failed call that has caused it. */
+  readonly call?: object | undefined
   /** While this outage is on, the pause goes on. Its end ends the pause too. */
   readonly outage?: LoopOutage | undefined
 }
@@ -22,6 +29,9 @@ interface PausedDelivery {
   stateOf(batchIndex: number): State
   raise(batchIndex: number, event: typeof Event.withdraw): unknown
 }
+
+const firstOutagePauseMillis = 1000
+const longestOutagePauseMillis = 30_000
 
 /**
  * The pauses that a message has had since its last failure that counted. On Shared a neighbour's nack redelivers the whole batch, and that
@@ -34,9 +44,18 @@ export class PauseHistory {
   pauses = 0
   retries = 0
   throttles = 0
-  outages = 0
+  private outages = 0
+  /** The time of the first. */
+  since: number | undefined
+  /** The outage for which the message has paused last. */
+  outage: LoopOutage | undefined
   /** The consumer's number of successful calls when the message first failed for an outage. */
   successesBefore: number | undefined
+
+  /** Counts a pause for an outage, and returns its length. */
+  nextOutageMillis(): number {
+    return Math.min(longestOutagePauseMillis, firstOutagePauseMillis * 2 ** this.outages++)
+  }
 }
 
 export class EntryRecord {

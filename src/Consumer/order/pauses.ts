@@ -2,7 +2,7 @@
 import * as Effect from "effect/Effect"
 import type { Envelope, Message } from "../../Message.ts"
 import { roundedDue } from "../dueQueue.ts"
-import { type DeliveredEntry, giveBack } from "../messages/deliveredEntry.ts"
+import { type DeliveredEntry, giveBack, pausesOf, type Session } from "../messages/deliveredEntry.ts"
 import type { Pause } from "../messages/entryRecord.ts"
 import { isShed } from "../messages/shedPayload.ts"
 import type { Checked } from "../settings.ts"
@@ -60,10 +60,36 @@ export class Pauses {
     if (ticket.failures++ === 0 && this.settings.streaming) {
       for (let one: Ticket | undefined = ticket; one !== undefined; one = one.next) one.dropChunks()
     }
-    places.hold(ticket)
+    this.countRetry(ticket, -1)
     this.tickets.add(ticket, pause)
-    // A full budget is reported by the loop that finds nothing to take.
+    this.countRetry(ticket, 1)
+    // A guest's ticket ends with each pause.
+    ticket.heldSince ??= pausesOf(ticket.message)?.since
+    places.hold(ticket)
     places.wake()
+  }
+
+  /** Called at the end of a ticket that has had a pause. */
+  onEnded(ticket: Ticket): void {
+    this.tickets.delete(ticket)
+    this.countRetry(ticket, -1)
+  }
+
+  private countRetry({ isGuest, lastPause, part: { topic: { queue, retrying } } }: Ticket, change: 1 | -1): void {
+    if (!isGuest || lastPause?.reason !== "retry") return
+    const count = (retrying.get(lastPause.call!) ?? 0) + change
+    if (count > 0) return void retrying.set(lastPause.call!, count)
+    retrying.delete(lastPause.call!)
+    queue.enter()
+  }
+
+  /** How many of a session's messages pause for one of these reasons, or are due and wait for a worker. */
+  count(session: Session, ...reasons: ReadonlyArray<Pause["reason"]>): number {
+    return Iterator.from(this.deps.places.heldOf(session))
+      .filter(({ lastPause, status }) =>
+        (status === "paused" || status === "waiting") && reasons.includes(lastPause?.reason)
+      )
+      .reduce((count) => count + 1, 0)
   }
 
   private end(ticket: Ticket): void {
@@ -100,7 +126,7 @@ export class Pauses {
     }
     this.unread.add(message.received)
     // Only a resubscribe gets the payload again, and keeps the order.
-    places.dismissWaiting((other) => other.session === session)
+    places.dismissWaiting(places.keptOf(session))
     session.resubscribe()
   }
 }

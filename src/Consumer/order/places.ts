@@ -2,15 +2,19 @@
  * The places of a consumer's tickets: in their lanes, with a worker or in the budget, and among the held ones. It carries out what
  * `holds.ts` and `pauses.ts` decide.
  */
+import type { Fifo } from "../../internal/fifo.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import { type Budget, bytesOfObjects } from "../budget.ts"
-import type { DeliveredEntry } from "../messages/deliveredEntry.ts"
-import type { MessageQueue } from "../messages/messageQueue.ts"
+import type { DeliveredEntry, Session } from "../messages/deliveredEntry.ts"
 import { canShed } from "../messages/shedPayload.ts"
+import type { MessageQueue } from "../queue/messageQueue.ts"
+import type { TopicQueue } from "../queue/topicQueue.ts"
+import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Timers } from "../timers.ts"
 import type { Attempts } from "./attempts.ts"
-import { Lanes, startOf } from "./lanes.ts"
+import { startOf } from "./lanes.ts"
 import { type Owner, type Taker, Ticket } from "./ticket.ts"
+import { PartPlaces, TopicPlaces } from "./topicPlaces.ts"
 import { Unplaced } from "./unplaced.ts"
 
 export interface QueueDeps {
@@ -31,13 +35,13 @@ interface Deps extends QueueDeps {
   readonly onFailedEnded: (ticket: Ticket) => void
 }
 
+/** Undefined until the topic's first ticket. */
+export const placesOf = ({ places }: TopicQueue) => places as TopicPlaces<Ticket> | undefined
+
 export class Places {
-  readonly lanes = new Lanes<Ticket>()
   /** How many tickets have a place, from `add` to `finish`. That is after their end if a handler still runs. */
   size = 0
-  /** How many tickets workers have, from `add` or `take` to `leaveWorker`. */
-  withWorkers = 0
-  /** `OrderedSource` adds to it. `Holds.release` removes an acknowledged message, and `place` all others. */
+  /** `LoopSource` adds to it. `Holds.release` removes an acknowledged message, and `place` all others. */
   readonly unplaced = new Unplaced()
   /** The tickets that no worker has, from `keep` to `unkeep`. They count against the budget. */
   readonly kept = new Set<Ticket>()
@@ -53,6 +57,20 @@ export class Places {
   ticketOf(received: DeliveredEntry, batchIndex: number): Ticket | undefined {
     this.place()
     return received.keeperOf(batchIndex) as Ticket | undefined
+  }
+
+  ofTopic(topic: TopicQueue): TopicPlaces<Ticket> {
+    return placesOf(topic) ?? (topic.places = new TopicPlaces<Ticket>(topic))
+  }
+
+  ofSession(session: Session): PartPlaces<Ticket> {
+    const queue = this.deps.queue.partOf(session)
+    return (queue.places ??= new PartPlaces(queue, this.ofTopic(queue.topic))) as PartPlaces<Ticket>
+  }
+
+  /** A session's held tickets, the oldest first. */
+  heldOf(session: Session): Iterable<Ticket> {
+    return (this.deps.queue.partOf(session).places as PartPlaces<Ticket> | undefined)?.held ?? []
   }
 
   // ---- with a worker -------------------------------------------------------------------------------------------
@@ -74,12 +92,14 @@ export class Places {
 
   /** Gives a message that has just left the receiver queue the last place of its lane. A worker has it. */
   add(message: Message<unknown>, lane: string | undefined, taker?: Taker): Ticket {
-    const ticket = new Ticket(message, this.deps.owner)
+    const part = this.ofSession(message.received.session)
+    const ticket = new Ticket(message, part, this.deps.owner)
     ticket.group = taker?.group
     message.received.session.outstanding.setKeeper(message, ticket)
-    this.lanes.add(ticket, lane)
+    part.topic.lanes.add(ticket, lane)
     this.size++
-    this.withWorkers++
+    part.topic.queue.tickets++
+    part.withWorkers++
     return ticket
   }
 
@@ -88,22 +108,16 @@ export class Places {
     this.unkeep(ticket)
     ticket.status = "withWorker"
     ticket.group = taker.group
-    this.withWorkers++
+    ticket.part.withWorkers++
   }
 
   leaveWorker(ticket: Ticket): void {
     ticket.status = "waiting"
     ticket.group = undefined
-    this.withWorkers--
+    ticket.part.withWorkers--
   }
 
   // ---- waiting -------------------------------------------------------------------------------------------------
-
-  /** Whether a queued message would have to wait behind others that already do. */
-  wouldWait(name: string | undefined): boolean {
-    const lane = this.lanes.get(name)
-    return lane !== undefined && (lane.last.status !== "withWorker" || lane.first.failures > 0)
-  }
 
   /** Lets a message wait that has just got its place. */
   wait(ticket: Ticket): void {
@@ -121,7 +135,7 @@ export class Places {
     const first = siblings.length === 0 ? undefined : startOf(siblings[0], group)
     for (const ticket of siblings) this.keep(ticket, first !== undefined)
     // The group may have no room for them.
-    if (first !== undefined) this.offer(first, this.lanes.returned)
+    if (first !== undefined) this.offer(first, first.lanes.returned)
     return first
   }
 
@@ -134,7 +148,8 @@ export class Places {
     const isNext = ticket.status === "waiting" && ticket.previous === undefined && !attempts.isPast(ticket.message)
     if (!isBrief && !endDecoding(ticket.message, isNext)) ticket.message = ticket.message.compacted()
     received.ackGuard?.spare(received, batchIndex)
-    budget.add(ticket.bytes = (isBrief ? ticket.message.payloadSize : ticket.message.keptBytes) + bytesOfObjects)
+    ticket.bytes = (isBrief ? ticket.message.payloadSize : ticket.message.keptBytes) + bytesOfObjects
+    budget.add(ticket.account, ticket.bytes)
     received.session.outstanding.setKeeper(ticket.message, ticket)
     this.kept.add(ticket)
     budget.setSheddable(ticket, !isBrief && !isNext && canShed(ticket.message))
@@ -143,21 +158,27 @@ export class Places {
 
   private unkeep(ticket: Ticket): void {
     if (!this.kept.delete(ticket)) return
-    this.deps.budget.remove(ticket.bytes)
+    this.deps.budget.remove(ticket.account, ticket.bytes)
     this.deps.budget.setSheddable(ticket, false)
   }
 
   hold(ticket: Ticket): void {
     ticket.heldSince ??= this.deps.timers.now
     this.held.add(ticket)
+    ticket.part.held.add(ticket)
+    // A loop that finds the partition full reports that now.
+    ticket.part.queue.resume()
     this.deps.onHeld(ticket)
     this.deps.budget.makeRoom()
   }
 
   /** Call it whenever a ticket may have become able to start. */
-  offer(ticket: Ticket, list = this.lanes.ready): void {
-    if (!ticket.isGuest) this.lanes.offer(ticket, list)
-    else if (ticket.isDue && this.deps.owner.confirm(ticket)) this.dismiss([ticket])
+  offer(ticket: Ticket, list?: Fifo<Ticket>): void {
+    const { failures, isGuest, lane, lanes } = ticket
+    lanes.offer(
+      ticket,
+      isGuest ? lanes.guests : list ?? (lane === undefined && failures > 0 ? lanes.behind : lanes.ready)
+    )
     this.wake()
   }
 
@@ -165,7 +186,7 @@ export class Places {
   wake(): void {
     const { queue } = this.deps
     if (this.isWakeScheduled || !queue.isWatched) return
-    if (!this.lanes.hasOffers && queue.isEmpty && queue.ending === undefined) return
+    if (queue.turns.current === undefined && queue.ending === undefined) return
     this.isWakeScheduled = true
     queueMicrotask(() => {
       this.isWakeScheduled = false
@@ -191,16 +212,27 @@ export class Places {
   /** Frees the place of a ticket that has ended, unless one of its handlers still runs. */
   finish(ticket: Ticket): void {
     if (ticket.runsOn) return
-    if (this.held.size > 0) this.held.delete(ticket)
-    this.lanes.remove(ticket)
+    const { held, queue, topic } = ticket.part
+    if (ticket.heldSince !== undefined && this.held.delete(ticket)) held.delete(ticket)
+    topic.lanes.remove(ticket)
+    this.size--
+    // With `ordering: "partition"` the partition may be free now.
+    queue.resume()
     // Nothing looks at the lists while there is no ticket, so they would keep their messages in memory.
-    if (--this.size === 0) this.lanes.clearLists()
+    if (--topic.queue.tickets === 0) topic.lanes.clearLists()
     this.wake()
   }
 
+  /** The kept tickets of one session. */
+  keptOf(session: Session): ReadonlyArray<Ticket> {
+    if (this.deps.queue.partOf(session).waitingMessages === 0) return []
+    const tickets = (session as ConsumerSession).outstanding.all.map(({ keeper }) => keeper as Ticket)
+    return tickets.filter((ticket) => this.kept.has(ticket))
+  }
+
   /** A ticket that awaits a dead letter or a transaction stays, because that decides whether its message comes again. */
-  dismissWaiting(isWanted: (ticket: Ticket) => boolean): void {
-    this.dismiss([...this.kept].filter((ticket) => ticket.status !== "settling" && isWanted(ticket)))
+  dismissWaiting(kept: ReadonlyArray<Ticket>): void {
+    this.dismiss(kept.filter(({ status }) => status !== "settling"))
   }
 
   /** Ends these tickets. Their messages go to the receiver queue, unless they are outdated. */

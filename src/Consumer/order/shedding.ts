@@ -33,6 +33,8 @@ export class Shedding {
   private readonly onTrialEnded = (): void => {
     this.awaitsTrial = false
     this.deps.budget.makeRoom()
+    // A loop that finds a partition full all the same reports that now.
+    for (const { part } of this.deps.places.held) part.queue.resume()
     this.deps.places.wake()
   }
 }

@@ -15,6 +15,10 @@ export class Takers {
     return this.ordered + this.unordered
   }
 
+  get hasUnordered(): boolean {
+    return this.unordered > 0
+  }
+
   /** Whether a loop would take this ticket. */
   isWanted({ isGuest }: Ticket): boolean {
     return (isGuest ? this.unordered : this.ordered) > 0
@@ -32,14 +36,15 @@ export class Takers {
   /** Also called when a stopped loop's last handler has ended, for the messages that had to keep their places until then. */
   dismissIfNoLoop(): void {
     if (this.ordered > 0) return
-    const ahead = aheadOfWorkers([...this.places.kept])
-    this.places.dismissWaiting((ticket) => !ticket.isGuest && !ahead.has(ticket))
+    const kept = [...this.places.kept]
+    const ahead = aheadOfWorkers(kept)
+    this.places.dismissWaiting(kept.filter((ticket) => !ticket.isGuest && !ahead.has(ticket)))
   }
 
   joinUnordered(): () => void {
     this.unordered++
     return () => {
-      if (--this.unordered === 0) this.places.dismissWaiting(({ isGuest }) => isGuest)
+      if (--this.unordered === 0) this.places.dismissWaiting([...this.places.kept].filter(({ isGuest }) => isGuest))
     }
   }
 }

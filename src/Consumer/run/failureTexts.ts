@@ -15,10 +15,10 @@ interface Deps {
 export const failedOn = ([{ messageId, topic }, ...others]: ReadonlyArray<Envelope>): string =>
   `${topic}: the handler failed on message ${messageId}${others.length === 0 ? "" : ` and ${others.length} more`}`
 
-export const describeWait = ({ millis, outage }: Wait, pauseMillis: number): string =>
+export const describeWait = ({ isForTopic, millis, outage }: Wait, pauseMillis: number): string =>
   millis === undefined && outage === "all"
     ? "after a pause for an outage, which uses no attempt"
-    : `in ${pauseMillis} ms, which uses no attempt`
+    : `in ${pauseMillis} ms, which uses no attempt${isForTopic === true ? " and pauses its topic" : ""}`
 
 /** Describes what has happened to a failed message. `pauseMillis` is the length of the pause that it has begun, if any. */
 export const describeOutcome = (

@@ -9,46 +9,83 @@ const failuresToBegin = 5
 
 const firstPauseMillis = 1000
 const longestProbePauseMillis = 10_000
-const longestMessagePauseMillis = 30_000
 /** The largest part by which a probe's pause is shortened, so that the instances of a service don't probe together. */
 const jitter = 0.2
 
-/** The pause of a message that has had this many pauses for outages before. */
-export const messagePauseMillis = (earlier: number): number =>
-  Math.min(longestMessagePauseMillis, firstPauseMillis * 2 ** earlier)
+export type Phase =
+  /** Each paused message keeps its own time. */
+  | "none"
+  /** Fresh messages go on, because they may not need the dependency. The paused ones are tried one at a time. */
+  | "partial"
+  /** Fresh messages fail too, so all are tried one at a time. */
+  | "total"
+
+/** What a call that has failed for an outage shows. */
+export interface Evidence {
+  /** Whether no call has succeeded since the first failure of one of its messages. */
+  readonly isOfAll: boolean
+  /** Whether one of its messages didn't wait for this outage before. */
+  readonly isNew: boolean
+}
 
 export class OutageState {
-  /** Grows at the start of an outage, and with each probe. */
+  phase: Phase = "none"
+  /** Grows at the start of a total outage, and with each of its probes. */
   round = 0
-  /** The start of the present outage. */
+  /** The time at which the present outage first was total. */
   since: number | undefined
   /** The time from which the next probe may start, even if the last one still runs. */
   probeAt = 0
   private firstRound = 0
+  /** The failed calls since the last success, and those since the last success of a paused message. */
   private failures = 0
+  private unanswered = 0
   private pauses = 0
 
-  /** Returns true if the call has ended an outage. */
+  /** Returns true if the call has ended a total outage. It is then partial, until `end` is called. */
   onSuccess(round: number): boolean {
     this.failures = 0
-    if (this.since === undefined || round < this.firstRound) return false
-    this.since = undefined
+    if (this.phase !== "total" || !this.isRecent(round)) return false
+    this.phase = "partial"
+    this.probeAt = this.pauses = 0
     return true
   }
 
-  /** Called for a failure that counts towards an outage. Returns true if it has begun one. `random` is from 0 to 1. */
-  onFailure(now: number, random: number): boolean {
-    if (this.since !== undefined || ++this.failures < failuresToBegin) return false
-    this.since = now
+  isRecent(round: number): boolean {
+    return round >= this.firstRound
+  }
+
+  /** Called when a paused message has succeeded, or none is left. */
+  end(): void {
+    this.phase = "none"
+    this.since = undefined
+    this.unanswered = 0
+  }
+
+  /** Returns true if the phase has changed. `random` is from 0 to 1. */
+  onFailure({ isNew, isOfAll }: Evidence, now: number, random: number): boolean {
+    if (this.phase === "total") return false
+    if (isNew) this.unanswered++
+    if (isOfAll && ++this.failures >= failuresToBegin) {
+      this.begin("total", now, random)
+      this.since ??= now
+      this.firstRound = this.round
+      return true
+    }
+    if (this.phase !== "none" || this.unanswered < failuresToBegin) return false
+    this.begin("partial", now, 0)
+    return true
+  }
+
+  private begin(phase: Phase, now: number, random: number): void {
+    this.phase = phase
     this.pauses = 0
     this.beginPause(now, random)
-    this.firstRound = this.round
-    return true
   }
 
-  /** Called at the start of the outage, and of each probe. */
+  /** Called at the start of a phase, and of each probe. */
   beginPause(now: number, random: number): void {
-    this.round++
+    if (this.phase === "total") this.round++
     this.probeAt = now +
       Math.min(longestProbePauseMillis, firstPauseMillis * 2 ** this.pauses++) * (1 - jitter * random)
   }

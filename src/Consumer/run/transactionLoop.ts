@@ -21,7 +21,15 @@ import { State } from "../messages/messageState.ts"
 import { payloadsOf } from "../messages/payloadHead.ts"
 import type { Settlement } from "../settlement.ts"
 import { inFailedSpan } from "../tracing.ts"
-import { type Choice, isSendOutage, longestWait, type OnFailure, sendOutage, type Wait } from "./failureChoice.ts"
+import {
+  type Choice,
+  isForTopic,
+  isOwnOutage,
+  longestWait,
+  type OnFailure,
+  ownOutage,
+  type Wait
+} from "./failureChoice.ts"
 import { describeWait } from "./failureTexts.ts"
 import {
   type Group,
@@ -30,7 +38,9 @@ import {
   groupJobs,
   halve,
   hasFailedOften,
+  havePaused,
   inTurn,
+  isProbe,
   isSuspect,
   suspect,
   suspectSpent,
@@ -86,9 +96,9 @@ export const transactionJobs = <A, R>(
   onFailure: OnFailure<A, any>
 ): Jobs<GroupJob<A>, R> => {
   const loop = new TransactionLoop(deps, handler, onFailure)
+  const isAlone = (message: Envelope) => isProbe(deps, message) || loop.hasFailedBefore(message)
   const isApart = (first: Envelope, next: Envelope | undefined) =>
-    next?.received !== first.received &&
-    (deps.outage.isOn || loop.hasFailedBefore(first) || (next !== undefined && loop.hasFailedBefore(next)))
+    next?.received !== first.received && (isAlone(first) || (next !== undefined && isAlone(next)))
   return groupJobs(deps, { ...limits, keepsBatches: !deps.batchIndexAck, isApart }, loop.handle)
 }
 
@@ -232,6 +242,7 @@ class TransactionLoop<A, R> {
     for (let brokenOff = 0; messages.length > 0;) {
       const tried = messages
       const { round } = this.deps.outage
+      const hasPaused = havePaused(tried)
       const setback = yield* this.attempt(
         tried.filter((message) => !badOnes.has(message)),
         tried.filter((message) => badOnes.has(message)),
@@ -243,7 +254,7 @@ class TransactionLoop<A, R> {
         })
       )
       if (setback === undefined) {
-        if (tried.length > bad.length) this.calls.onSuccess(round)
+        if (tried.length > bad.length) this.calls.onSuccess(round, hasPaused)
         return undefined
       }
       const { cause, step } = setback
@@ -261,7 +272,7 @@ class TransactionLoop<A, R> {
       if (isHandlersFault(setback)) return cause
       if (step === "letters" || isRefusal(error) || (step !== "begin" && ++brokenOff > maxBrokenOff)) {
         if (step !== "letters" && isLostSend(error)) {
-          return yield* Effect.fail(new Pausing(sendOutage, { cause, round }))
+          return yield* Effect.fail(new Pausing(ownOutage, { cause, round }))
         }
         giveBack(messages, "blameless")
         yield* this.reportSetback(tried, setback, "they will be redelivered")
@@ -337,19 +348,19 @@ class TransactionLoop<A, R> {
       if (wait !== undefined) return yield* Effect.fail(new Pausing(wait, { cause, round }))
       this.onHandlersFault(good)
     } else if (step === "handler" && isLostSend(Cause.squash(cause)) && all.some(isSpent)) {
-      return yield* Effect.fail(new Pausing(sendOutage, { cause, round }))
+      return yield* Effect.fail(new Pausing(ownOutage, { cause, round }))
     }
     if (step !== "begin") takeBackAfterFailure(this.deps, all)
     return setback
   })
 
-  /** Asks `onFailure` for each message. An answer that a transaction can't follow is logged, and counts as `"nack"`. */
+  /** Asks `onFailure` for each message. An answer that a transaction can't follow is logged. */
   private askForWait(messages: Group<A>, cause: Cause.Cause<unknown>): Effect.Effect<Wait | undefined> {
     const choices = this.calls.choose(messages, cause).map(([, choice]) => choice)
     const mistake = choices.map((choice) => mistakeIn(choice, cause)).find((it) => it !== undefined)
     if (mistake === undefined) return Effect.succeed(longestWait(choices))
     const { topic } = this.deps
-    const line = logError("handler_defect", topic, `${topic}: ${mistake}; it counts as "nack"`)
+    const line = logError("handler_defect", topic, `${topic}: ${mistake}`)
     return Effect.as(this.calls.log(messages, cause, "handler_defect", line), longestWait(choices))
   }
 
@@ -438,12 +449,14 @@ const countUnacknowledged = (received: DeliveredEntry): number => {
 }
 
 const mistakeIn = (choice: Choice, cause: Cause.Cause<unknown>): string | undefined => {
-  if (choice._tag === "Unfit") return choice.text
+  const asNack = `it counts as "nack"`
+  if (choice._tag === "Unfit") return `${choice.text}; ${asNack}`
   if (choice._tag === "Defect" && choice.cause !== cause) {
-    return `onFailure has failed: ${errorLine(Cause.squash(choice.cause), [])}`
+    return `onFailure has failed: ${errorLine(Cause.squash(choice.cause), [])}; ${asNack}`
   }
+  if (isForTopic(choice)) return `runTransactions can't pause a topic, so leave out scope; only the group pauses`
   return choice._tag === "Settle" && choice.action !== "nack"
-    ? `in runTransactions, onFailure may return only "nack", "outage" or { retryAfter }`
+    ? `in runTransactions, onFailure may return only "nack", "outage" or { retryAfter }; ${asNack}`
     : undefined
 }
 
@@ -463,7 +476,7 @@ const isBrokenOff = (error: unknown): boolean =>
     error.reason._tag === "TimeoutError")
 
 /** Whether a send has failed for an outage. In a transaction, the loss of its connection shows as an abort. */
-const isLostSend = (error: unknown): boolean => isSendOutage(error) || kindOf(error) === "disconnected"
+const isLostSend = (error: unknown): boolean => isOwnOutage(error) || kindOf(error) === "disconnected"
 
 /** A handler may wrap the error of a send, so check the transaction itself for an abort by the cluster. */
 const blameClusterFirst = (cause: Cause.Cause<unknown>): Effect.Effect<never, unknown> =>

@@ -17,9 +17,9 @@ import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
 import type { Budget } from "../budget.ts"
 import type { PermitAccount } from "../consumer.ts"
 import type { DeliveredEntry, Holding, Receipt, Session } from "../messages/deliveredEntry.ts"
-import type { Undecoded } from "../messages/messageQueue.ts"
 import type { Outstanding } from "../messages/outstanding.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
+import type { Undecoded } from "../queue/queued.ts"
 import type { Settings } from "../settings.ts"
 import type { ReaderHooks } from "./position/readerHooks.ts"
 
@@ -92,6 +92,8 @@ export interface Settling {
   /** The application's own call raises the redelivery count of the messages that it has, and interrupts its ordered handlers. */
   redeliverAll(isByApplication?: boolean): void
   redeliverAfter(millis: number): void
+  /** `Drain` describes it. */
+  giveBackQueued(): void
 }
 
 /** What the caller of an acknowledgement waits for: the check of its id, its ack receipt, or both. */
@@ -121,7 +123,10 @@ export interface Flow {
   readonly isSeeking: boolean
   readonly permits: {
     raise(
-      event: { readonly _tag: "Paused" | "Resumed" } | { readonly _tag: "Receivers"; readonly change: 1 | -1 }
+      event:
+        | { readonly _tag: "Paused" | "Resumed" }
+        | { readonly _tag: "Draining"; readonly isOn: boolean }
+        | { readonly _tag: "Receivers"; readonly change: 1 | -1 }
     ): void
     resize(share: Share): void
     readonly account: Effect.Effect<PermitAccount>

@@ -27,7 +27,8 @@ export const counter = (name: string, description: string | undefined) =>
 export const gauge = (name: string, description: string) => Metric.gauge(name, { description })
 
 /** Effect's exporter gives a metric without a unit the unit 1, which means a ratio. */
-const unitOf = (name: string): string => name.endsWith("_seconds") ? "s" : name.endsWith("_bytes") ? "By" : "{count}"
+const units: Readonly<Record<string, string>> = { seconds: "s", bytes: "By", ratio: "1" }
+const unitOf = (name: string): string => units[name.slice(name.lastIndexOf("_") + 1)] ?? "{count}"
 
 export const byConvention = <State>(
   metric: Metric.Metric<number, State>,

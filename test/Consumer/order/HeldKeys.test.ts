@@ -82,7 +82,7 @@ describe("the log", () => {
     }))
   })
 
-  it.effect("names the delayed messages that share the budget, and warns again of a later hold", () => {
+  it.effect("names the delayed messages that share the budget, and warns only once in five minutes", () => {
     const log = logs()
     return log.within(Effect.gen(function*() {
       const { consume, plain, send } = yield* keyed()
@@ -94,8 +94,8 @@ describe("the log", () => {
       yield* after(6000, 12)
       same(calls, ["a1!", "a1", "b1", "c1!", "c1", "d1"])
       const lines = log.lines.filter((line) => line.includes("takes no more messages"))
-      assert.lengthOf(lines, 2)
-      assert.match(lines[0], /2 with \d+ bytes have failed or wait, 1 of them for their delivery time/)
+      assert.lengthOf(lines, 1)
+      assert.match(lines[0], /1 with \d+ bytes have failed or wait, beside 1 that wait for their delivery time/)
     }))
   })
 })

@@ -50,7 +50,7 @@ describe("the budget", () => {
     }))
   })
 
-  it.effect("has all of maxReceiveBytes for one partition's key, and counts failed messages without a key", () =>
+  it.effect("has most of maxReceiveBytes for one partition's key, and counts failed messages without a key", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* keyed()
       broker.createPartitionedTopic(topicName, 4)
@@ -61,7 +61,7 @@ describe("the budget", () => {
       yield* Effect.forkScoped(
         consumer.run(({ key = "none" }) => (calls.push(key), key === "b" ? Effect.void : Effect.fail("no")))
       )
-      for (const [key, size] of [["a", 1], ["a", 300_000], ["b", 1], [undefined, 100_000], ["b", 1]] as const) {
+      for (const [key, size] of [["a", 1], ["a", 260_000], ["b", 1], [undefined, 100_000], ["b", 1]] as const) {
         send(key, size)
       }
       yield* after(1000, 4)

@@ -252,3 +252,59 @@ describe("a group that times out", () => {
       assert.isAtMost(run.calls.length, 4 + 2 * Math.log2(64) + 4)
     }))
 })
+
+describe("an outage of a handler that ignores half of its events", () => {
+  const names = Array.from({ length: 100 }, (_, i) => String.fromCodePoint(0x100 + i))
+
+  it.effect.each(everyWay.filter(({ type }) => type.endsWith("hared")))(
+    "fails each key about once under $loop on $type, handles the ignored ones, and ends within 15 seconds",
+    ({ loop, type }) =>
+      Effect.gen(function*() {
+        const { broker, consume, send } = yield* keyed()
+        let isDown = true
+        const errorOf = (value: string) => isDown && value[0] !== "-" ? "down" : undefined
+        const run = yield* start(yield* consume({ type, deadLetter }), loop, errorOf, { maxMessages: 1, onFailure })
+        for (const name of names) send(`${name}1`, "-1")
+        yield* after(300_000, 150)
+        assert.lengthOf(run.done(), 100)
+        // A probe follows after at most 10 seconds, and at least 8.
+        assert.closeTo(run.calls.filter(({ hasFailed }) => hasFailed).length, 100 + 35, 8)
+        isDown = false
+        yield* after(12_000, 12)
+        assert.deepStrictEqual([lettersOn(broker), backlogOn(broker)], [0, 0])
+      })
+  )
+
+  it.effect("stays one outage in the log, although fresh messages succeed in between", () =>
+    Effect.gen(function*() {
+      const log = logs()
+      const { consume, send } = yield* keyed()
+      let isDown = true
+      const errorOf = (value: string) => isDown && value[0] !== "-" ? "down" : undefined
+      const run = yield* log.within(start(yield* consume(), "run", errorOf, { onFailure }))
+      for (let i = 0; i < 30; i += 5) send(...names.slice(i, i + 5).map((name) => `${name}1`), "-1")
+      yield* after(60_000, 60)
+      assert.deepStrictEqual([run.done().length, linesOfOutage(log.lines).length], [6, 1])
+      isDown = false
+      yield* after(11_000, 11)
+      assert.deepStrictEqual([run.done().length, linesOfOutage(log.lines).length], [36, 2])
+    }))
+
+  it.effect("leaves the pauses of retryAfter their own times, and lets no good message wait behind all bad ones", () =>
+    Effect.gen(function*() {
+      const { consume, send } = yield* keyed()
+      const once = new Set(["g1", "t1"])
+      const errorOf = (value: string) =>
+        value.endsWith("bad") ? "down" : !once.delete(value) ? undefined : value === "g1" ? "down" : "429"
+      const run = yield* start(yield* consume(), "run", errorOf, {
+        onFailure: (error) => error === "429" ? { retryAfter: 2000 } : "outage"
+      })
+      for (const name of names.slice(0, 30)) send(`${name}bad`, "-1")
+      yield* after(60_000, 60)
+      send("g1", "t1")
+      yield* after(21_000, 21)
+      const [first, second] = run.timesOf("t1")
+      assert.closeTo(second - first, 2500, 500)
+      assert.include(run.done(), "g1")
+    }))
+})

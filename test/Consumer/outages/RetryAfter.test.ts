@@ -53,6 +53,22 @@ describe("retryAfter", () => {
       })
   )
 
+  it.effect.each([[30_000, 30_000], [-5000, 0]])(
+    "may be a Date, here %d ms ahead",
+    ([ahead, expected]) =>
+      Effect.gen(function*() {
+        const { consume, send } = yield* keyed()
+        yield* after(100_000)
+        send("a1")
+        const run = yield* start(yield* consume(), "run", failing("a1", 1), {
+          onFailure: () => ({ retryAfter: new Date(100_000 + ahead) })
+        })
+        yield* after(40_000, 40)
+        assert.closeTo(run.timesOf("a1")[1], 100_000 + expected, 1000)
+        assert.deepStrictEqual(run.calls.flatMap(({ counts }) => counts), [0, 0])
+      })
+  )
+
   it.effect("a paused message doesn't put off the ack timeout of its neighbour", () =>
     Effect.gen(function*() {
       const { consume, sendBatch } = yield* keyed()

@@ -157,7 +157,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       checksum,
       isCompactedRead: reader?.readsCompacted === true,
       isStored,
-      lacksRoom: isStored && memory.isFull
+      lacksRoom: isStored && memory.isFullFor(session)
     }
     if (entrySum !== undefined) rememberChunk(metadata, payload, entrySum)
     // A chunk of a streamed message is read directly from its frame, and is not copied into an assembly buffer.

@@ -2,7 +2,7 @@
 import { compareEntries } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { SlotOf } from "../../keyShared.ts"
-import type { Queued } from "../../messages/messageQueue.ts"
+import type { Queued } from "../../queue/queued.ts"
 import type { FlowControl } from "./flowControl.ts"
 
 const placeOf = ({ received: { entries, streamed } }: Queued) => entries.at(streamed === undefined ? -1 : 0)!

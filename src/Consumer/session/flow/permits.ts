@@ -9,7 +9,7 @@
  * Three things make the window smaller than the receiver queue:
  * - Bytes. A grant can't be taken back, so it must fit into the byte limit at the recent average size. Before the first
  *   entry that size is the broker's largest, so a backlog of large messages can't flood a new consumer.
- * - A pause makes it zero.
+ * - A pause makes it zero. So does a drain, unless a handler waits for a chunk.
  * - A queue size of zero grants one permit for each waiting receive.
  *
  * A Stream that waits for the next chunk of a streamed message enlarges the window, because that chunk may follow
@@ -84,6 +84,8 @@ export interface Account {
   /** Whether the consumer is subscribed, so that it may grant permits. */
   readonly isOpen: boolean
   readonly isPaused: boolean
+  /** Whether the consumer's last loop has stopped. */
+  readonly isDraining: boolean
   /**
    * The permits that are granted and unused. Negative after a batch with more messages than
    * permits.
@@ -121,6 +123,7 @@ export type Event =
   | { readonly _tag: "Leaving" }
   | { readonly _tag: "Paused" }
   | { readonly _tag: "Resumed" }
+  | { readonly _tag: "Draining"; readonly isOn: boolean }
   | { readonly _tag: "Receivers"; readonly change: 1 | -1 }
   | { readonly _tag: "WaitingReaders"; readonly change: 1 | -1 }
   /**
@@ -138,6 +141,7 @@ export const initial = (limits: Limits, isPaused: boolean): Account => ({
   limits,
   isOpen: false,
   isPaused,
+  isDraining: false,
   available: 0,
   queued: 0,
   queuedBytes: 0,
@@ -199,7 +203,7 @@ const neededBy = (tied: Tied, account: Account): number => {
 const grantFrom = (least: number, account: Account): Transition => {
   const { available, isOpen, tied } = account
   if (!isOpen) return [account, 0]
-  const room = account.isPaused ? -Infinity : roomOf(account)
+  const room = account.isPaused || (account.isDraining && account.waitingReaders === 0) ? -Infinity : roomOf(account)
   const usual = room - available < least ? 0 : room - available
   if (tied === undefined) return granting(account, usual)
   const needed = neededBy(tied, account)
@@ -263,6 +267,8 @@ export const step = (account: Account, event: Event): Transition => {
     case "Resumed":
       // On resume, grant even a few free permits. If the queue is empty, no later event would grant them.
       return grantFrom(1, { ...account, isPaused: false })
+    case "Draining":
+      return grantFrom(1, { ...account, isDraining: event.isOn })
     case "Receivers": {
       // With a queue size of 0, each waiting receive grants one permit. If it stops waiting, that permit stays for the next
       // receive.
@@ -276,7 +282,7 @@ export const step = (account: Account, event: Event): Transition => {
     case "Nudged": {
       const window = windowOf(account)
       const extra = Math.max(Math.floor(window / 4), event.isUrgent === true ? Math.min(window, 1) : 0)
-      return granting(account, account.isPaused || account.available >= window + extra ? 0 : 1)
+      return granting(account, account.isPaused || account.isDraining || account.available >= window + extra ? 0 : 1)
     }
     case "Probed":
       return account.isPaused ? [account, 0] : granting({ ...account, probes: account.probes + 1 }, 1)

@@ -20,8 +20,8 @@ import * as PulsarError from "../../../PulsarError.ts"
 import * as TopicName from "../../../TopicName.ts"
 import { logWarning } from "../../../Warnings/log.ts"
 import type { DeliveredEntry, SchemaLookup } from "../../messages/deliveredEntry.ts"
-import type { Queued } from "../../messages/messageQueue.ts"
 import { type SchemaAnswer, type SchemaCache, type SchemaSource, SchemaVersion } from "../../messages/schemaCache.ts"
+import type { Queued } from "../../queue/queued.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
 export interface SchemaSettings {

@@ -5,8 +5,8 @@
 import { propertyBytes } from "../../internal/properties.ts"
 import { Message } from "../../Message.ts"
 import type { BatchView } from "../../Protocol/batchView.ts"
-import type { DeliveredEntry } from "./deliveredEntry.ts"
-import type { EntrySum } from "./payloadSum.ts"
+import type { DeliveredEntry } from "../messages/deliveredEntry.ts"
+import type { EntrySum } from "../messages/payloadSum.ts"
 
 /**
  * The bytes that an entry or a batched message counts against `maxReceiveBytes`: its wire size, plus the overhead of

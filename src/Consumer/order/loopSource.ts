@@ -1,0 +1,365 @@
+/**
+ * Chooses the next message for one loop, with or without an ordering. The topics take turns. In a topic's turn the message is a waiting one
+ * that may start, or the next of the receiver queue whose key is free. Those two kinds take turns too. Failed messages and the keys behind
+ * them get fewer turns, so that they don't hold up the others.
+ *
+ * Queued messages of busy keys move into their lanes, which frees their permits. That happens only while a worker looks for a
+ * message, and within the budget.
+ */
+import * as Effect from "effect/Effect"
+import { Fifo } from "../../internal/fifo.ts"
+import type { Envelope, Message } from "../../Message.ts"
+import type { PlainSource } from "../delivery/plainSource.ts"
+import { type DeliveredEntry, giveBack } from "../messages/deliveredEntry.ts"
+import type { MessageQueue, Source } from "../queue/messageQueue.ts"
+import type { Undecoded } from "../queue/queued.ts"
+import type { PartQueue, TopicQueue } from "../queue/topicQueue.ts"
+import { canHold, type Holds } from "./holds.ts"
+import { type LaneName, laneNameOf, laneOfPartition, type Ordering } from "./laneName.ts"
+import { mayFollow, startOf } from "./lanes.ts"
+import { placesOf } from "./places.ts"
+import type { Workers } from "./runningHandlers.ts"
+import type { Taker, Ticket } from "./ticket.ts"
+import type { TopicLimits } from "./topicLimits.ts"
+import type { TopicPlaces } from "./topicPlaces.ts"
+
+export interface Settings {
+  readonly ordering: Ordering
+  readonly concurrency: number
+  /** Whether the messages of an entry must be in one group. With an ordering they then wait for the keys of all. */
+  readonly keepsBatches: boolean
+  /** Whether the loop acknowledges in transactions. Their commits keep the order, so nothing waits or is withdrawn. */
+  readonly isTransactional: boolean
+}
+
+interface Deps {
+  readonly queue: MessageQueue
+  readonly holds: Holds
+  readonly limits: TopicLimits
+  /** The receiver queue as a source, which frees the permits of what it gives. */
+  readonly plain: PlainSource
+}
+
+/** A group that is being collected. */
+class Group {
+  /** For each topic, the waiting messages that can follow one of the group. */
+  readonly following = new Map<TopicPlaces<Ticket>, Fifo<Ticket>>()
+  /** The topic of the last message, if the next one should be of that topic too. */
+  topic: TopicQueue | undefined
+  /** Without an ordering: the last message's entry, if its other messages must follow. */
+  entry: DeliveredEntry | undefined
+
+  offer(ticket: Ticket): void {
+    this.following.getOrInsertComputed(ticket.part.topic, () => new Fifo()).push(ticket)
+  }
+}
+
+/**
+ * While other messages can start, those that catch up after a failure get one turn after this many. With every second turn, the others
+ * would fall behind if they need more than half of the workers.
+ */
+const turnsOfOthers = 7
+
+type Step = (places: TopicPlaces<Ticket>) => Undecoded | undefined
+
+export class LoopSource implements Source, Taker {
+  readonly isOrdered: boolean
+  readonly laneOf: LaneName
+  /** From `beginGroup` to `endGroup`. */
+  group: Group | undefined
+  private readonly settings: Settings
+  private readonly deps: Deps
+  private workers: Workers | undefined
+  /** A taken message whose decoding has to be awaited. */
+  private pending: Undecoded | undefined
+  /** With an ordering: the other messages of the entry that the group has begun. */
+  private readonly rest = new Fifo<Ticket>()
+  /** What `peek` has found, for the `shift` that follows it: a ticket with its list, or else a topic's queued message with its lane. */
+  private ticket: Ticket | undefined
+  private list: Fifo<Ticket> | undefined
+  private topic: TopicQueue | undefined
+  private queued: Undecoded | undefined
+  private lane: string | undefined
+  /** Whether `peek` has found no ticket at all, so that the message needs no place in a lane yet. */
+  private isClear = false
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+    this.isOrdered = settings.ordering !== "none"
+    this.laneOf = laneNameOf(settings.ordering)
+  }
+
+  /** Called when the loop begins. Call the result when it takes no more messages, and `onDrained` when its last handler has ended. */
+  join(workers: Workers): () => void {
+    const { holds: { handlers, takers }, queue } = this.deps
+    const leave = this.isOrdered ? takers.joinOrdered() : takers.joinUnordered()
+    if (this.isOrdered) handlers.add(workers, this.settings.isTransactional)
+    this.workers = workers
+    queue.preview = this.upcoming
+    return () => {
+      if (queue.preview === this.upcoming) queue.preview = undefined
+      this.endGroup()
+      leave()
+    }
+  }
+
+  onDrained(workers: Workers): void {
+    this.workers = this.ticket = this.queued = undefined
+    if (!this.isOrdered) return
+    this.deps.holds.handlers.delete(workers)
+    this.deps.holds.takers.dismissIfNoLoop()
+  }
+
+  /** Lets the next messages follow each other into one group. */
+  beginGroup(): void {
+    this.group = new Group()
+  }
+
+  /** Gives back what was set aside for the loop's next call. */
+  endGroup(): void {
+    const { deps: { holds: { places } }, pending } = this
+    this.pending = this.group = undefined
+    if (pending !== undefined) giveBack([pending], "unused")
+    for (const ticket of this.rest.clear()) places.offer(ticket, ticket.lanes.returned)
+  }
+
+  peek(): Undecoded | undefined {
+    if (this.pending !== undefined) return this.pending
+    const { deps: { holds: { places }, queue }, group } = this
+    this.ticket = this.queued = undefined
+    this.isClear = places.isClearFor(this) && !this.settings.keepsBatches
+    return (group && this.continuing(group)) ?? queue.turns.find(this)
+  }
+
+  // ---- the scheduling policy -----------------------------------------------------------------------------------
+
+  /** What a group needs before the next topic has its turn: the rest of an entry, or further messages of a topic that must be alone. */
+  private continuing({ entry, topic }: Group): Undecoded | undefined {
+    const { rest } = this
+    while (rest.length > 0 && rest.peek()!.status !== "waiting") rest.shift()
+    if (rest.length > 0) return this.choose(rest.peek()!, rest)
+    return (entry && this.restOfEntry(entry)) ?? (topic && this.lookIn(topic))
+  }
+
+  /** The messages of a group that has paused are due together, and in their order. */
+  private restOfEntry(entry: DeliveredEntry): Undecoded | undefined {
+    const topic = this.topic = this.deps.queue.partOf(entry.session).topic
+    const places = placesOf(topic)
+    const due = places && this.catchingUp(places)
+    if (due?.received === entry) return due
+    this.ticket = undefined
+    return this.queued = topic.peekRestOf(entry)
+  }
+
+  lookIn(topic: TopicQueue): Undecoded | undefined {
+    if (!this.deps.limits.isOpen(this.topic = topic)) return undefined
+    if (this.isClear) return this.queued = topic.peek()
+    const places = this.deps.holds.places.ofTopic(topic)
+    for (const step of this.steps) {
+      const message = step.call(this, places)
+      if (message !== undefined) return message
+    }
+    return undefined
+  }
+
+  /** In a topic's turn, the first step that finds a message decides. */
+  private readonly steps: ReadonlyArray<Step> = [
+    this.returnedUnused,
+    this.catchingUpInItsTurn,
+    this.newInItsTurn,
+    this.followingInGroup,
+    this.doneWaiting,
+    this.newOutOfTurn,
+    this.catchingUp
+  ]
+
+  private returnedUnused({ lanes }: TopicPlaces<Ticket>): Undecoded | undefined {
+    return this.isOrdered ? this.firstOf(lanes.returned) : undefined
+  }
+
+  private catchingUpInItsTurn(places: TopicPlaces<Ticket>): Undecoded | undefined {
+    return places.turnsUntilBehind === 0 ? this.catchingUp(places) : undefined
+  }
+
+  private newInItsTurn(places: TopicPlaces<Ticket>): Undecoded | undefined {
+    return places.prefersNew ? this.peekNew(places) : undefined
+  }
+
+  private followingInGroup(places: TopicPlaces<Ticket>): Undecoded | undefined {
+    const following = this.group?.following.get(places)
+    return following && this.firstOf(following)
+  }
+
+  private doneWaiting({ lanes }: TopicPlaces<Ticket>): Undecoded | undefined {
+    return this.isOrdered ? this.firstOf(lanes.ready) : undefined
+  }
+
+  private newOutOfTurn(places: TopicPlaces<Ticket>): Undecoded | undefined {
+    return places.prefersNew ? undefined : this.peekNew(places)
+  }
+
+  /** A message whose pause has ended, or one of a key that catches up after a failure. */
+  private catchingUp(places: TopicPlaces<Ticket>): Undecoded | undefined {
+    return this.firstOf(this.behindOf(places))
+  }
+
+  private behindOf({ lanes }: TopicPlaces<Ticket>): Fifo<Ticket> {
+    return this.isOrdered ? lanes.behind : lanes.guests
+  }
+
+  /** Without lanes, nothing else would slow a loop down whose calls fail and are retried. Each such call counts as a busy worker. */
+  private takesNew({ retrying }: TopicPlaces<Ticket>): boolean {
+    return this.isOrdered || retrying.size < this.settings.concurrency
+  }
+
+  // ---- choosing and taking -------------------------------------------------------------------------------------
+
+  private choose(ticket: Ticket, list: Fifo<Ticket>): Undecoded {
+    this.ticket = ticket
+    this.list = list
+    return ticket.message as Message<never>
+  }
+
+  private firstOf(list: Fifo<Ticket>): Undecoded | undefined {
+    for (let ticket; (ticket = list.peek()?.lanes.firstOf(list, this.group)) !== undefined;) {
+      if (this.deps.holds.confirm(ticket)) return this.choose(ticket, list)
+    }
+    return undefined
+  }
+
+  /** A busy partition's messages stay queued, so its backlog needs no budget. */
+  private readonly isWanted = (part: PartQueue): boolean =>
+    this.deps.holds.hasRoomFor(part) &&
+    (this.settings.ordering !== "partition" || this.isFree(part.topic, laneOfPartition(part.session.settings.topic)))
+
+  private isFree(topic: TopicQueue, name: string | undefined): boolean {
+    const last = placesOf(topic)?.lanes.get(name)?.last
+    return last === undefined || mayFollow(last, this.group)
+  }
+
+  private peekNew(own: TopicPlaces<Ticket>): Undecoded | undefined {
+    const { deps: { holds: { places } }, settings: { keepsBatches } } = this
+    const { queue: topic } = own
+    if (!this.takesNew(own)) return undefined
+    for (let message; (message = this.queued = topic.peek(this.isWanted)) !== undefined;) {
+      if (!this.isOrdered || !canHold(message)) return message
+      if (keepsBatches && message.received.batchSize > 1) {
+        if (this.takeEntry(topic, message)) return this.followingInGroup(own)
+      } else if (this.isFree(topic, this.lane = this.laneOf(message))) return message
+      else if (this.takeQueued(topic, message)) places.wait(places.add(message, this.lane, this))
+    }
+    return undefined
+  }
+
+  /** Gives all queued messages of an entry their places. Returns whether they may join the group. */
+  private takeEntry(topic: TopicQueue, { received }: Envelope): boolean {
+    const { holds: { places }, plain } = this.deps
+    const siblings: Array<Ticket> = []
+    for (let next; (next = topic.peekRestOf(received)) !== undefined;) {
+      if (plain.takeFrom(topic)) siblings.push(places.add(next as Message<never>, this.laneOf(next), this))
+    }
+    const first = places.waitTogether(siblings, this.group!)
+    if (first !== undefined) this.group!.offer(first)
+    return first !== undefined
+  }
+
+  /** Takes a topic's first queued message. Returns false if it must not be delivered. */
+  private takeQueued(topic: TopicQueue, { received }: Undecoded): boolean {
+    const { isTransactional, ordering } = this.settings
+    if (!this.deps.plain.takeFrom(topic)) return false
+    if (this.isOrdered && !received.isOrdered && !isTransactional) {
+      received.session.acks.onTakenInOrder(received, ordering === "partition")
+    }
+    return true
+  }
+
+  shift(): boolean {
+    const { deps: { limits, queue }, group, list, queued, ticket } = this
+    if (this.pending !== undefined) {
+      this.pending = undefined
+      return true
+    }
+    const topic = ticket?.part.topic.queue ?? this.topic!
+    const places = placesOf(topic)
+    queue.turns.end(topic)
+    if (places !== undefined) this.passTurnWithin(places, ticket && list)
+    if (group !== undefined) {
+      group.topic = limits.needsOwnGroup(topic) ? topic : undefined
+      if (this.settings.keepsBatches && !this.isOrdered) group.entry = (ticket?.message ?? queued!).received
+    }
+    this.ticket = this.queued = undefined
+    if (ticket === undefined) return this.shiftQueued(topic, queued!)
+    this.shiftWaiting(ticket, list!)
+    return true
+  }
+
+  /** `list` is the one from which the message comes, unless that is the receiver queue. */
+  private passTurnWithin(places: TopicPlaces<Ticket>, list: Fifo<Ticket> | undefined): void {
+    places.turnsUntilBehind = list === this.behindOf(places) ? turnsOfOthers : Math.max(0, places.turnsUntilBehind - 1)
+    if (list !== places.lanes.returned) places.prefersNew = list !== undefined
+  }
+
+  private shiftQueued(topic: TopicQueue, message: Undecoded): boolean {
+    const { places } = this.deps.holds
+    if (!this.takeQueued(topic, message)) return false
+    if (!this.isOrdered || !canHold(message)) return true
+    if (this.isClear) places.unplaced.add(message, this)
+    else places.add(message, this.lane, this)
+    return true
+  }
+
+  private shiftWaiting(ticket: Ticket, list: Fifo<Ticket>): void {
+    const { deps: { holds: { places, takers } }, group } = this
+    ticket.lanes.shift(list)
+    if (ticket.isGuest) return places.end(ticket, true)
+    places.take(ticket, this)
+    // The budget has room again, for which another loop may wait.
+    if (takers.count > 1) places.wake()
+    if (group === undefined) return
+    if (ticket.next !== undefined) group.offer(ticket.next)
+    if (list !== this.rest) { for (const sibling of ticket.siblings ?? []) this.rest.push(sibling) }
+  }
+
+  unshift(message: Undecoded): void {
+    this.pending = message
+  }
+
+  /** At the end of the topic a message that is being handled may still fail, and need a worker. */
+  get ending(): MessageQueue["ending"] {
+    const { holds: { places }, queue, queue: { ending } } = this.deps
+    if (ending === undefined || !queue.isOver) return ending
+    const mayFail = !places.isClearFor(this) || (!this.isOrdered && this.workers?.running.length !== 0)
+    return mayFail || !queue.isEmpty ? undefined : ending
+  }
+
+  get changed(): Effect.Effect<void> {
+    return Effect.callback((resume) => {
+      if (this.peek() !== undefined || this.ending !== undefined) return resume(Effect.void)
+      return Effect.sync(this.deps.queue.watch(() => resume(Effect.void)))
+    })
+  }
+
+  /** A topic's messages that will probably be decoded next. Those that wait are left out, so that their claims are not fetched. */
+  private readonly upcoming = (count: number, topic: TopicQueue): Array<Undecoded> => {
+    const { holds: { budget }, limits } = this.deps
+    const places = placesOf(topic)
+    if (!limits.isOpen(topic)) return []
+    if (places === undefined || topic.tickets === 0) return topic.upcoming(count)
+    const { lanes } = places
+    const next: Array<Undecoded> = []
+    for (const list of this.isOrdered ? [this.rest, lanes.ready, lanes.behind] : [lanes.guests]) {
+      for (const ticket of list) {
+        if (next.length === count) break
+        const mayStart = list === this.rest ? ticket.isDue && ticket.lanes === lanes : startOf(ticket) === ticket
+        if (mayStart) next.push(ticket.message as Message<never>)
+      }
+    }
+    const queued = this.takesNew(places) ? topic.upcoming(count, (part) => !budget.isFull(part)) : []
+    const wouldWait = (message: Undecoded) => {
+      const lane = lanes.get(this.laneOf(message))
+      return lane !== undefined && (lane.last.status !== "withWorker" || lane.first.failures > 0)
+    }
+    return [...next, ...queued.filter((message) => !wouldWait(message))].slice(0, count)
+  }
+}
