@@ -31,7 +31,8 @@ import { MultiProducer, type MultiProducerOptions, Producer, type ProducerOption
 import { Reader, type ReaderOptions, TableView, type TableViewOptions } from "./reader.ts"
 import type { Connection } from "./resource.ts"
 import { type ClientOptions, start } from "./start.ts"
-import { fromAsync, openSends, transactions, UserContext } from "./userCode.ts"
+import { fromAsync, transactions, UserContext } from "./userCode.ts"
+import { outsideHandlers } from "./workerContexts.ts"
 
 const closedError = (operation: string) => PulsarError.alreadyClosed(operation, "the client is closed")
 
@@ -54,7 +55,7 @@ export class Client implements AsyncDisposable {
   readonly #transactions = new Set<Promise<unknown>>()
   readonly #abandonStart = new AbortController()
   /** The async context of the client's construction, without a transaction or a handler's call. */
-  readonly #ownContext = openSends.run(undefined, () => transactions.run(undefined, captureAsyncContext))
+  readonly #ownContext = outsideHandlers(() => transactions.run(undefined, captureAsyncContext))
   #starting: Promise<Lifetime> | undefined
   #life: Lifetime | undefined
   #closing: Promise<void> | undefined

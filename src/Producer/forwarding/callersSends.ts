@@ -65,6 +65,11 @@ export class Caller {
     return this.own ??= new OpenSends()
   }
 
+  /** For work that may outlast the present call. */
+  get ofPresentCall(): Caller {
+    return new Caller(this.sends)
+  }
+
   /** Ends the present call. Returns its sends, unless nothing has asked for them. */
   endCall(): OpenSends | undefined {
     const { own } = this
