@@ -142,9 +142,8 @@ const reasons = [
   "loses digits in a float",
   "doesn't fit the definition's|a whole number of",
   "sent as text",
-  "a fallback may be the cause",
-  "can't be stored",
-  "read differently from JSON"
+  "would read another value",
+  "can't be stored"
 ]
 
 type Trial = readonly [codec: Codec.Codec<any>, value: () => unknown, expected: (value: unknown) => unknown]

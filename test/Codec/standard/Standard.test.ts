@@ -105,7 +105,7 @@ describe("what Codec.standard stores", () => {
       ) assert.strictEqual(yield* stored(schema, { id: "1", password: secret }), `{"id":"1"}`)
     }))
 
-  it.effect("stores no key that a transform adds, and every key that it reads or that is declared", () =>
+  it.effect("stores no key that a transform adds, and every key that is declared", () =>
     Effect.gen(function*() {
       const fields = z.object({ id: z.string(), note: z.string().optional() })
       for (
@@ -126,7 +126,7 @@ describe("what Codec.standard stores", () => {
       assert.deepStrictEqual(yield* read(schema, text), yield* read(schema, text))
     }))
 
-  it.effect("applies a transform once, and keeps the keys that a transform needs", () =>
+  it.effect("applies a transform once, and stores its input", () =>
     Effect.gen(function*() {
       class Money {
         readonly #currency: string | undefined

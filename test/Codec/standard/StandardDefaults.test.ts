@@ -1,264 +1,162 @@
-/** `Codec.standard` leaves no default to its consumers. */
-import { assert, beforeEach, describe, it, vi } from "@effect/vitest"
+/** `Codec.standard` leaves no default to its consumers that they would each make in another way. */
+import { assert, describe, it, vi } from "@effect/vitest"
 import { type } from "arktype"
-import { randomUUID } from "node:crypto"
+import { Effect } from "effect"
 import * as v from "valibot"
 import { z } from "zod"
+import * as mini from "zod/mini"
 import { z as z3 } from "zod/v3"
+import * as Codec from "../../../src/Codec.ts"
+import { eachLibrary } from "./libraries.ts"
 import {
   type AnySchema,
-  camelCase,
-  clean,
-  item,
+  assertRefused,
+  assertStored,
   passwordHash,
-  price,
-  priced,
   randomId,
   row,
+  same,
   seal,
-  send,
-  shown,
-  snakeClean,
-  user,
-  valibotItem,
-  withoutIds
+  whyNotStarted
 } from "./sending.ts"
 
-describe("a default of a Standard Schema that varies", () => {
-  const id = z.uuid().default(randomUUID)
-  const rename = ({ event_id, ...rest }: any) => ({ eventId: event_id, ...rest })
-  class Id {
-    readonly #text: string
-    constructor(text: string = randomUUID()) {
-      this.#text = text
-    }
-    toJSON() {
-      return this.#text
-    }
-  }
-  const instance = z.string().transform((it) => new Id(it)).default(() => new Id())
-  const valibotId = v.nullish(v.string(), () => randomUUID())
+const withId = { id: "random" }
+const epoch = new Date(0)
+
+describe.each(eachLibrary)("a default of %s", (_, library) => {
+  const { list, literal, nullable, object, optional, pipe, preprocess, text, transform, withDefault } = library
+  const id = withDefault(text, randomId)
+  const event = object({ id })
+
+  it.each<[string, AnySchema, unknown?, unknown?]>([
+    ["a function", event],
+    ["a constant", object({ id: withDefault(text, "a") }), {}, { id: "a" }],
+    ["for an undefined field", event, { id: undefined }],
+    ["before a transform of its field", object({ id: withDefault(transform(text, seal), randomId) })],
+    ["before a transform that renames it", transform(event, ({ id }) => ({ renamed: id }))],
+    ["before a further schema", pipe(event, same, object({ id: text }))],
+    ["in each item", list(event), [{}, { id: "a" }], [withId, { id: "a" }]],
+    [
+      "in a member",
+      library.tagged(object({ tag: literal("a") }), object({ tag: literal("b"), id })),
+      { tag: "b" },
+      { tag: "b", ...withId }
+    ],
+    ["in another default", object({ meta: withDefault(event, () => ({})) }), {}, { meta: withId }],
+    ["as a Date", object({ at: withDefault(library.coercedDate, () => new Date(0)) }), {}, { at: epoch }]
+  ])("is stored: %s", (_, schema, value = {}, stored = withId) => assertStored(schema, value, stored))
+
+  it("fails the send if it is a function that the field doesn't read back", async () => {
+    const at = withDefault(nullable(library.date), () => new Date())
+    await assertRefused(list(object({ id, at })), [{}], "the default of *.at can't be stored")
+    await assertRefused(object({ at: withDefault(library.unknown, () => new Date()) }), {}, "the default of at can't")
+  })
+
+  it("is left to the consumers if it is a constant after a function", () =>
+    assertStored(preprocess(same, object({ plan: withDefault(text, "free") })), {}))
+
+  it.each<[string, AnySchema, unknown, string]>([
+    ["a preprocessor", preprocess(same, event), { id: "given" }, "id"],
+    ["a transform", object({ a: pipe(text, JSON.parse, object({ b: event })) }), { a: `{"b":{}}` }, "a.b.id"],
+    [
+      "a preprocessor, where a transform renames it and another object has its name",
+      preprocess(same, object({ id: text, line: transform(event, ({ id }) => ({ lineId: id })) })),
+      { id: "a", line: {} },
+      "line.id"
+    ]
+  ])("refuses the producer and the send if it is a function after %s", async (_, schema, value, path) => {
+    const problem = `${path}: its default or fallback is a function and comes after`
+    assert.include(whyNotStarted(schema), problem)
+    await assertRefused(schema, value, problem)
+  })
+
+  it("refuses the producer for such a default in an optional field too", () => {
+    assert.include(whyNotStarted(object({ a: optional(preprocess(same, event)) })), "a.id: its default")
+  })
+
+  it("is made once for each send, and the transform runs once", async () => {
+    const [make, change] = [vi.fn(randomId), vi.fn(same)]
+    const codec = Codec.standard(transform(object({ id: withDefault(text, make) }), change))
+    make.mockClear()
+    await Effect.runPromise(codec.encode(row))
+    assert.deepStrictEqual([make.mock.calls.length, change.mock.calls.length], [1, 1])
+  })
+})
+
+describe("a default or a fallback", () => {
+  const id = z.string().default(randomId)
+  const blankToAbsent = (it: string) => it || undefined
+
+  it.each<[string, AnySchema, unknown?, unknown?]>([
+    ["as an output of zod 4", z.object({ id })],
+    ["of zod/mini", mini.object({ id: mini._default(mini.string(), randomId) })],
+    ["within optional", z.object({ id }).partial()],
+    ["within optional, in an async schema", z.object({ id: id.refine(async () => true) }).partial()],
+    ["within a union", z.object({ id: z.union([z.number(), id]) })],
+    ["within an intersection", z.object({ id }).and(z.object({}))],
+    ["for a listed key of a record", z.record(z.enum(["id"]), id)],
+    ["for what a transform has emptied", z.object({ id: z.string().transform(blankToAbsent).default(randomId) }), {
+      id: ""
+    }],
+    ["for null", v.object({ id: v.nullish(v.string(), randomId) }), { id: null }],
+    ["that waits", v.objectAsync({ id: v.optionalAsync(v.string(), async () => randomId()) })],
+    ["of a tuple's last item", type(["number", ["string", "=", randomId]]), [1], [1, "random"]],
+    ["in place of a refused value", z.object({ id: z.string().catch(randomId) }), { id: 1 }],
+    ["the same in zod 3", z3.object({ id: z3.string().catch(randomId) }), { id: 1 }],
+    ["the same in valibot", v.object({ id: v.fallback(v.string(), randomId) }), { id: 1 }],
+    ["in place of an absent field", v.object({ id: v.fallback(v.optional(v.string()), randomId) })],
+    ["in place of an entity", z.object({ id: z.string().catch("none") }), { id: row }, { id: "none" }],
+    ["in place of NaN", z.object({ n: z.number().catch(0) }), { n: NaN }, { n: 0 }],
+    ["as an absence", z.object({ n: z.number().optional().catch(() => undefined) }), { n: "a" }, {}]
+  ])("is stored: %s", (_, schema, value = {}, stored = withId) => assertStored(schema, value, stored))
 
   it.each<[string, AnySchema, unknown?]>([
-    ["as an instance", z.object({ event_id: instance })],
-    ["as an instance after a preprocessor", z.preprocess((it) => it, z.object({ event_id: instance }))],
-    ["beside a class", z.object({ event_id: id, price }), clean],
-    ["before a transform", z.object({ event_id: z.number().default(Date.now).transform((ms) => new Date(ms)) })],
-    ["renamed", z.object({ event_id: id }).transform(rename)],
-    ["renamed, zod 3", z3.object({ event_id: z3.string().default(randomUUID) }).transform(rename)],
-    ["renamed, valibot", v.pipe(v.object({ event_id: valibotId }), v.transform(rename))],
-    ["renamed, ArkType", type({ event_id: type("string").default(() => randomUUID()) }).pipe(rename)],
-    ["for null", v.object({ event_id: valibotId }), { event_id: null }],
-    ["within a class", z.array(z.object({ event_id: id.optional() }).transform(seal)), [{}]],
-    ["within a member", z.union([item, z.object({ event_id: id })]).transform(seal)],
-    ["within an intersection", z.object({ event_id: id }).and(z.object({})).transform(rename)],
-    ["for a listed key of a record", z.record(z.enum(["event_id"]), id).transform(rename)],
-    ["after a preprocessor", z.preprocess((it) => it, z.object({ event_id: id }))],
-    ["between two transforms", z.preprocess((it) => it, z.object({ event_id: id }).transform(rename))],
-    ["below a renamed key", z.preprocess(camelCase, z.object({ allLines: z.array(z.object({ event_id: id })) })), {
-      all_lines: [{}]
+    ["a constant that the field refuses", z.object({ a: z.email().default("") })],
+    ["a constant that a transform would change", z.object({ a: z.string().transform((it) => `#${it}`).default("a") })],
+    ["a constant instance", z.object({ a: z.string().transform(seal).default(seal("a")) })],
+    ["a constant Date", z.object({ a: z.date().default(epoch) })],
+    ["the same in zod 3", z3.object({ a: z3.date().default(epoch) })],
+    ["the same in valibot", v.object({ a: v.optional(v.date(), epoch) })],
+    ["a constant fallback for an absent field", z.object({ a: z.date().catch(epoch) })],
+    ["a constant fallback, since a later schema may know the value", z.object({ a: z.enum(["x"]).catch("x") }), {
+      a: "y"
     }],
-    ["below an unwrapped key", z.preprocess((it: any) => it.data ?? it, priced.extend({ event_id: id })), {
-      data: row
-    }],
+    ["a constant fallback after a preprocessor", z3.preprocess(same, z3.object({ a: z3.number().catch(0) }))],
+    ["a fallback that optional skips", z.object({ a: z.string().catch(randomId).optional() })],
+    ["a default that optional skips in zod 3", z3.object({ a: z3.string().default(randomId).optional() })],
     [
-      "beside an unwrapped key",
-      z.preprocess(
-        (it: any) => ({ ...it.data, event_id: it.event_id }),
-        priced.extend({ event_id: id, n: z.number().default(1) })
-      ),
-      { data: row }
-    ],
-    ["async", v.objectAsync({ event_id: v.optionalAsync(v.string(), async () => randomUUID()) })],
-    ["as a fallback", z.object({ event_id: z.uuid().catch(() => randomUUID()) }), { event_id: "x" }],
-    ["as a fallback of valibot", v.object({ event_id: v.fallback(v.string(), () => randomUUID()) }), { event_id: 1 }],
-    [
-      "as a transform",
-      z.object({ event_id: z.string().optional().transform((it) => it ?? randomUUID()) }).transform(rename)
+      "a fallback of valibot for what a transform has emptied",
+      v.object({ a: v.fallback(v.pipe(v.string(), v.transform(blankToAbsent)), "x") }),
+      { a: "" }
     ]
-  ])("is stored: %s", async (_, schema, value = {}) => {
-    const { error, first, second, text } = await send(schema, value)
-    assert.match(text ?? error, /"event_id":("[\da-f-]{36}"|\d{13})/)
-    assert.strictEqual(first, second)
+  ])("is not stored: %s", (_, schema, value = {}) => assertStored(schema, value))
+
+  it.each<[string, z.ZodType]>([
+    ["a text that the field refuses", z.email().default(() => "")],
+    ["a text that a transform would change", z.string().transform((it) => `#${it}`).default(randomId)],
+    ["an instance", z.string().transform(seal).default(() => seal("a"))],
+    ["a Date that would become text", z.union([z.date(), z.string()]).default(() => new Date())],
+    ["a Date that a fallback would replace", z.date().catch(epoch).default(() => new Date())],
+    ["a fallback", z.date().nullable().catch(() => new Date())],
+    ["within a constant", z.object({ b: z.date().nullable().default(() => new Date()) }).prefault({})]
+  ])(
+    "fails the send if it is a function that can't be stored: %s",
+    (_, a) => assertRefused(z.object({ id, a }), {}, "the default of a can't be stored")
+  )
+
+  it("fails the send by its field if it throws or rejects", async () => {
+    const fail = (): never => assert.fail(passwordHash)
+    await assertRefused(z.object({ a: z.string().default(fail) }), {}, "a: a getter, a toJSON or a default threw")
+    const waiting = v.optionalAsync(v.string(), async () => fail())
+    await assertRefused(v.objectAsync({ a: waiting, b: waiting }), {}, "a: a getter, a toJSON or a default threw")
   })
 
-  it.each<[string, AnySchema, unknown?]>([
-    ["renamed", z.object({ id, event_id: z.date().default(() => new Date()) }).transform(rename)],
-    ["a class", z.object({ id, event_id: price.default(() => seal(randomUUID())) })],
-    ["a fallback", z.object({ id, event_id: z.date().catch(() => new Date()) })],
-    ["between two transforms", z.preprocess((it) => it, z.looseObject({ event_id: id }).transform(rename))],
-    [
-      "the second field of one schema",
-      z.preprocess((it: any) => ({ id: it.id }), z.object({ id, event_id: id }))
-    ],
-    ["a class after a preprocessor", z.preprocess((it) => it, z.object({ event_id: price.default(() => seal(1)) }))],
-    [
-      "before a last transform of valibot",
-      v.pipe(v.unknown(), v.transform(camelCase), v.object({ event_id: valibotId }), v.transform(seal))
-    ],
-    ["within a text", z.string().transform((it) => JSON.parse(it)).pipe(z.object({ event_id: id })), "{}"]
-  ])("fails the send by its name if it can't be stored: %s", async (_, schema, value = {}) => {
-    assert.include((await send(schema, value)).error, "the default of event_id can't be stored")
+  it("refuses the producer if it is a fallback with a function after a preprocessor", () => {
+    assert.include(whyNotStarted(z.preprocess(same, z.object({ a: z.string().catch(randomId) }))), "a: its default")
   })
 
-  describe("and is the time, behind a preprocessor", () => {
-    // All runs of a send usually fall into one millisecond.
-    beforeEach(() => {
-      vi.useFakeTimers({ toFake: ["Date"] })
-      return () => void vi.useRealTimers()
-    })
-
-    const times: Array<[string, z.ZodType]> = [
-      ["a Date", z.coerce.date().default(() => new Date())],
-      ["a number", z.number().default(() => Date.now())],
-      ["a fallback", z.iso.datetime().catch(() => new Date().toISOString())],
-      ["within an object", z.object({ ms: z.number().default(() => Date.now()) }).prefault({})]
-    ]
-
-    it.each(times)("is stored: %s", async (_, sentAt) => {
-      const schema = z.preprocess(camelCase, z.object({ sentAt }))
-      assert.deepInclude(await send(schema, {}), { text: JSON.stringify(schema.parse({})) })
-    })
-
-    it("is told from the current time that is given under another name", async () => {
-      const sentAt = z.number().default(() => Date.now())
-      const schema = z.preprocess((it: any) => ({ sentAt: it.ts }), z.object({ sentAt }))
-      assert.include((await send(schema, { ts: Date.now() })).text, `"ts":${Date.now()}`)
-    })
-
-    it.each(times)("fails the send if the preprocessor ignores its name: %s", async (_, sentAt) => {
-      const pick = (it: any) => ({ at: it.at, sentAt: it.sent_at })
-      const { error } = await send(z.preprocess(pick, z.object({ at: sentAt, sentAt })), {})
-      assert.match(error ?? "", /the default of sentAt\S* can't be stored/)
-    })
-  })
-
-  const line = z.object({ event_id: id })
-
-  it.each<[string, AnySchema, object]>([
-    ["in another member", z.preprocess(camelCase, z.union([item, line])), clean],
-    ["in an absent object", z.preprocess(camelCase, item.extend({ line: line.optional() })), clean],
-    ["in an empty list", z.preprocess(camelCase, item.extend({ lines: z.array(line) })), { ...clean, lines: [] }],
-    [
-      "valibot",
-      v.pipe(v.unknown(), v.transform(camelCase), v.union([valibotItem, v.object({ event_id: valibotId })])),
-      clean
-    ]
-  ])("doesn't fail a send that has no place for it: %s", async (_, schema, value) => {
-    assert.deepInclude(await send(schema, value), { text: JSON.stringify(value) })
-  })
-})
-
-describe("a key that has the value of a default, and its name in another spelling", () => {
-  const theRest = z.number().default(19)
-  const ignore = (it: any) => ({ theRest: it.theRest })
-  const readOnly = (it: any) => ({ theRest: it.the_rest })
-  const later = z.object({ theRest })
-
-  it.each<[string, AnySchema]>([
-    ["a pipe", z.unknown().transform<any>(ignore).pipe(later)],
-    ["a fallback", z.preprocess(ignore, z.object({ theRest: z.number().catch(19) }))],
-    [
-      "a field's transform",
-      z.preprocess(ignore, z.object({ theRest: z.number().optional().transform((it) => it ?? 19) }))
-    ],
-    ["an equal default of the function", z.preprocess((it: any) => ({ theRest: 19, ...it }), later)],
-    ["a later transform", z.preprocess(ignore, later.transform((it) => it))],
-    ["a loose object", later.loose().transform(ignore)],
-    ["zod 3", z3.preprocess(ignore, z3.object({ theRest: z3.number().default(19) }))],
-    ["valibot", v.pipe(v.unknown(), v.transform(ignore), v.object({ theRest: v.optional(v.number(), 19) }))]
-  ])("gives way to the default if it is unread: %s", async (_, schema) => {
-    for (const value of [{ the_rest: 19 }, { the_rest: 19, passwordHash }]) {
-      assert.deepInclude(await send(schema, value), { text: `{"theRest":19}` })
-    }
-  })
-
-  it("gives way to the default if a transform gives that default the key's very name", async () => {
-    const part = later.loose().transform((it) => ({ rate: it.theRest }))
-    assert.deepInclude(await send(part, { rate: 19 }), { text: `{"theRest":19}` })
-    assert.deepInclude(await send(z.object({ part }), { part: { rate: 19 } }), { text: `{"part":{"theRest":19}}` })
-    const passing = later.loose().transform((it) => ({ ...it, sealed: seal(1) }))
-    assert.deepInclude(await send(passing, { rate: 19 }), { text: `{"rate":19,"theRest":19}` })
-  })
-
-  it("gives way to the default within a field and a list", async () => {
-    const schema = z.object({ part: z.preprocess((it) => it, z.object({ lines: z.array(later) })) })
-    assert.deepInclude(await send(schema, { part: { lines: [{ the_rest: 19 }] } }), {
-      text: `{"part":{"lines":[{"theRest":19}]}}`
-    })
-  })
-
-  it.each<[string, z.ZodType, unknown]>([
-    ["a default", theRest, 19],
-    ["a fallback", z.number().catch(19), 19],
-    ["an enum's default", z.enum(["a", "b"]).default("a"), "a"],
-    ["an enum's fallback", z.enum(["a", "b"]).catch("a"), "a"],
-    ["an enum's transform", z.enum(["a", "b"]).optional().transform((it) => it ?? "a"), "a"],
-    ["an empty list", z.array(z.string()).default([]), []],
-    ["null", z.string().nullable().default(null), null]
-  ])("is stored if it is read: %s", async (_, theRest, the_rest) => {
-    const schema = z.preprocess(readOnly, z.object({ theRest }).transform((it) => it))
-    assert.deepInclude(await send(schema, { the_rest, passwordHash }), { text: JSON.stringify({ the_rest }) })
-  })
-})
-
-describe("a default that varies, and that a change of the JSON would replace with a constant", () => {
-  const slug = z.string().default(() => randomId())
-  const titled = z.object({ title: z.string().default("untitled"), slug })
-
-  it.each<[string, (it: any) => unknown, object]>([
-    ["a stored default", (it) => ({ ...it, slug: it.title ?? it.slug }), {}],
-    ["a removed key", (it) => ({ ...it, slug: it.isNew ? it.slug : "old" }), { isNew: true }]
-  ])("arrives as the schema gave it: %s", async (_, prepare, value) => {
-    const { error, first, second } = await send(z.preprocess(prepare, titled), value)
-    assert.strictEqual(withoutIds(first ?? error), shown({ title: "untitled", slug: "random" }))
-    assert.strictEqual(first, second)
-  })
-
-  it("fails the send by its name if it can't be stored", async () => {
-    const { error } = await send(z.preprocess((it: any) => ({ title: it.slug, slug: it.title }), titled), {})
-    assert.include(error, "the default of slug can't be stored")
-  })
-})
-
-describe("a key that repeats another one in a second spelling", () => {
-  const same = (it: any) => it
-  const account = z.object({ id: z.string(), isAdmin: z.boolean().default(false) })
-  const stored = { id: "a", isAdmin: true }
-
-  it.each<[string, AnySchema]>([
-    ["a preprocessor", z.preprocess(same, account)],
-    ["a later transform", z.preprocess(same, account.transform(same))],
-    ["a later loose object", z.preprocess(({ id, isAdmin }: any) => ({ id, isAdmin }), z.looseObject({}))],
-    ["a loose object", account.loose().transform(({ id, isAdmin }) => ({ id, isAdmin }))],
-    ["zod 3", z3.preprocess(same, z3.object({ id: z3.string(), isAdmin: z3.boolean() }))]
-  ])("is not stored if it is unread: %s", async (_, schema) => {
-    assert.deepInclude(await send(schema, { _id: "a", ...stored, is_admin: true }), { text: JSON.stringify(stored) })
-  })
-
-  it("is stored only in the spelling that is read", async () => {
-    const value = { USER_ID: "1", user_id: "1" }
-    assert.deepInclude(await send(z.preprocess(camelCase, user), value), { text: JSON.stringify(snakeClean) })
-  })
-})
-
-describe("a default that varies, for a value that a preprocessor replaces", () => {
-  const id = z.string().default(() => randomId())
-  const blankToAbsent = (it: unknown) => it === "" ? undefined : it
-  const oneOrMany = z.preprocess((it) => Array.isArray(it) ? it : [it], z.array(priced.extend({ id })))
-
-  it.each<[string, AnySchema, unknown, unknown]>([
-    ["an empty text", z.object({ id: z.preprocess(blankToAbsent, id) }), { id: "" }, { id: "random" }],
-    ["one in place of many", oneOrMany, row, [{ ...clean, id: "random" }]]
-  ])("is stored with the whole output: %s", async (_, schema, value, stored) => {
-    const { error, first, second, text } = await send(schema, value)
-    assert.strictEqual(withoutIds(text ?? error), JSON.stringify(stored))
-    assert.strictEqual(first, second)
-  })
-
-  it("fails the send if the schema can't read it, and doesn't ask for the field that was sent", async () => {
-    const at = z.preprocess(blankToAbsent, z.date().default(() => new Date()))
-    const { error } = await send(z.object({ at }), { at: "" })
-    assert.match(error ?? "", /the default of at can't be stored.*send a value that takes the default's place/)
+  it("is not an id that a transform makes", async () => {
+    const schema = z.object({ id: z.string().optional().transform((it) => it ?? randomId()) })
+    assert.strictEqual(Buffer.from((await Effect.runPromise(Codec.standard(schema).encode({})))!).toString(), "{}")
   })
 })

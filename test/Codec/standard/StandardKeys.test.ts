@@ -1,388 +1,240 @@
-/** `Codec.standard` stores no key that the schema drops. */
+/** Which keys a message of `Codec.standard` holds. */
 import { assert, describe, it } from "@effect/vitest"
-import { type } from "arktype"
-import { Effect, Redacted } from "effect"
-import { randomUUID } from "node:crypto"
+import { scope, type } from "arktype"
+import { Effect, Schema } from "effect"
 import * as v from "valibot"
 import { z } from "zod"
 import * as mini from "zod/mini"
-import { z as z3 } from "zod/v3"
 import * as Codec from "../../../src/Codec.ts"
+import { eachLibrary } from "./libraries.ts"
 import {
   type AnySchema,
-  camelCase,
+  assertRefused,
+  assertStored,
   clean,
-  Decimal,
-  item,
-  Money,
   passwordHash,
-  price,
-  priced,
+  randomId,
   row,
+  same,
   seal,
-  send,
-  shown,
-  snakeClean,
-  snakeRow,
-  tree,
-  user,
-  valibotItem
+  send
 } from "./sending.ts"
 
-describe("a key that a Standard Schema drops", () => {
+class Entity {
+  readonly price = "1"
+  readonly passwordHash = passwordHash
+}
+
+describe.each(eachLibrary)("a message of %s", (_, library) => {
+  const { both, list, literal, loose, number, object, optional, record, strict, tagged, text, transform } = library
+  const priced = object({ price: text })
+
   it.each<[string, AnySchema, unknown?, unknown?]>([
-    ["beside a class with fields", z.object({ price: z.string().transform((it) => new Decimal(it)) })],
-    ["beside a class without", item],
-    ["zod/mini", mini.object({ price: mini.pipe(mini.string(), mini.transform(seal)) })],
-    ["zod 3", z3.object({ price: z3.string().transform(seal) }).refine(() => true)],
-    ["valibot", valibotItem],
-    ["ArkType", type({ "+": "delete", price: type("string").pipe(seal) })],
-    ["ArkType, before a morph", type({ price: "string" }).pipe((it) => new Decimal(it.price))],
-    ["an async schema", item.refine(async () => true)],
-    ["an async schema of valibot", v.pipeAsync(valibotItem, v.transformAsync(async (it) => seal(it)))],
-    ["an object that becomes a class", item.transform(seal)],
-    ["a transform that adds that key", item.transform((it) => ({ ...it, passwordHash: "hidden" }))],
-    ["a renamed object", z.object({ a: item }).transform(({ a }) => ({ b: a })), { a: row }, { a: clean }],
-    ["a name of another object", z.object({ price, b: z.object({ passwordHash: price }).optional() })],
-    ["a list", z.array(item).transform((it) => new Set(it)), [row], [clean]],
-    ["a record", z.record(z.string(), item), { a: row }, { a: clean }],
-    ["a Map", z.array(z.tuple([z.string(), item])).transform((it) => new Map(it)), [["a", row]], [["a", clean]]],
-    ["a tuple's further item", v.tuple([valibotItem]), [row, passwordHash], [clean]],
-    ["a recursion", tree, { ...row, next: row }, { ...clean, next: clean }],
-    ["a key of a later member", z.union([item, z.object({ passwordHash: z.string() })])],
-    ["a key of an earlier member", z.union([z.object({ n: z.number(), passwordHash: z.string() }), item])],
+    ["an object", priced],
+    ["an instance", priced, new Entity()],
+    ["an object before a transform", transform(priced, seal)],
+    ["a transform that drops a declared field", transform(priced, () => 1)],
+    ["a transform that adds the undeclared key", transform(priced, (it) => ({ ...it, passwordHash: "hidden" }))],
+    ["a list", transform(list(priced), seal), [row], [clean]],
+    ["a tuple", library.tuple(text, priced), ["a", row], ["a", clean]],
+    ["a record", record(priced), { a: row }, { a: clean }],
+    ["the name of another object's field", object({ price: text, b: optional(object({ passwordHash: text })) })],
+    ["a union's other member", library.union(object({ n: number, passwordHash: text }), priced)],
     [
-      "a key of another tag",
-      z.discriminatedUnion("t", [
-        item.extend({ t: z.literal(1), passwordHash: price }),
-        item.extend({ t: z.literal(2) })
-      ]),
-      { ...row, t: 2 },
-      { ...clean, t: 2 }
-    ],
-    ["an intersection", item.and(z.object({ n: z.number().optional() }))],
+      "another tag",
+      tagged(object({ tag: literal("a"), passwordHash: text }), object({ tag: literal("b"), price: text })),
+      { ...row, tag: "b" },
+      { ...clean, tag: "b" }
+    ]
+  ])(
+    "holds only the declared fields: %s",
+    (_, schema, value = row, stored = clean) => assertStored(schema, value, stored)
+  )
+
+  it.each<[string, AnySchema, unknown?]>([
+    ["a record", transform(record(text), seal)],
+    ["a field of any type", transform(object({ data: library.unknown }), seal), { data: row }],
+    ["a rest with a type", transform(library.withRest({ price: text }), seal)],
+    ["a loose object", loose({ price: text })],
+    ["a loose object with a transform in a field", loose({ price: transform(text, seal) })]
+  ])("holds all the content of %s", (_, schema, value = row) => assertStored(schema, value))
+
+  it("holds the fields of both sides of an intersection", () =>
+    assertStored(both(loose({ price: text }), loose({ n: number })), { n: 1, ...clean }))
+
+  it.each<[string, AnySchema, unknown, string]>([
+    ["directly", transform(loose({ price: text }), seal), row, "passwordHash"],
     [
-      "a loose object before a transform",
-      z.looseObject({ price: z.string() }).transform((it) => new Decimal(it.price))
+      "in a field",
+      transform(object({ a: list(loose({ price: text })) }), seal),
+      { a: [clean, row] },
+      "a.1.passwordHash"
     ],
-    [
-      "a union within an intersection",
-      z.object({ price: z.string() }).and(z.union([z.object({}), z.object({ passwordHash: z.string() })]))
-    ],
-    ["any value before a transform", z.any().nullable().transform((it) => new Decimal(it.price))],
-    [
-      "a part that a fallback replaces",
-      z.preprocess((it) => it, z.object({ price: z.number().optional() })).catch({ price: 0 })
-    ],
-    ["a second schema", z.record(z.string(), z.unknown()).pipe(z.object({ price: z.string() }))],
-    [
-      "a preprocessor that reads another key",
-      z.preprocess((it: any) => it.user.id, z.string()),
-      { user: { id: "1", passwordHash }, passwordHash },
-      { user: { id: "1" } }
-    ],
-    ["an object that a fallback replaces", z.object({ a: z.string().catch("") }), { a: row }, { a: {} }],
-    ["an object for a coerced text", z.object({ a: z.coerce.string() }), { a: row }, { a: {} }],
-    ["one item for a list", z.preprocess((it) => [it].flat(), z.array(priced))],
-    ["a list's wrapper", z.preprocess((it: any) => it.a, z.array(priced)), { a: [row], passwordHash }, { a: [clean] }],
-    ["one entry for a record", z.preprocess((it: any) => ({ [it.price]: it }), z.record(z.string(), priced))],
-    [
-      "a record between two transforms",
-      z.preprocess((it) => it, z.record(z.string(), z.string()).transform(({ price }) => ({ price })))
-    ],
-    [
-      "any value between two transforms",
-      z.preprocess((it) => it, z.object({ a: z.any() }).transform(({ a }) => ({ a: { price: a.price } }))),
-      { a: row },
-      { a: clean }
-    ],
-    [
-      "any value after a preprocessor",
-      z.preprocess((it) => it, z.object({ a: z.any().transform((it) => it.price) })),
-      { a: row },
-      { a: clean }
-    ],
-    ["renamed before a second schema", z.looseObject({}).transform(camelCase).pipe(user), snakeRow, snakeClean],
-    ["a renamed record", z.record(z.string(), z.string()).transform(camelCase).pipe(user), snakeRow, snakeClean],
-    ["renamed twice", z.looseObject({}).transform(camelCase).transform((it) => it.userId), snakeRow, snakeClean],
-    ["moved before a second schema", z.looseObject({}).transform((it) => [it]).pipe(z.array(priced))],
-    [
-      "a typed record before an object with a default",
-      z.record(z.string(), z.record(z.string(), z.string())).pipe(
-        z.object({ a: priced.default(clean), passwordHash: price.optional() }) as z.ZodType<unknown, any>
-      ),
-      { a: row },
-      { a: clean }
-    ],
-    [
-      "a typed loose object with a default",
-      z.preprocess(
-        (it: any) => ({ a: camelCase(it.a) }),
-        z.object({ a: priced.catchall(z.string()).default(clean) }).transform((it) => it.a.price)
-      ),
-      { a: { ...clean, password_hash: passwordHash } },
-      { a: clean }
-    ],
-    ["a schema of another library", {
-      "~standard": { version: 1, vendor: "other", validate: (it: any) => ({ value: new Decimal(it.price) }) }
-    }]
-  ])("is not stored: %s", async (_, schema, value = row, stored = clean) => {
-    assert.deepInclude(await send(schema, value), { text: JSON.stringify(stored) })
+    ["as bytes", transform(loose({ price: text }), seal), { ...clean, photo: Buffer.alloc(1) }, "photo"],
+    ["that looks like data", transform(loose({ price: text }), seal), { ...clean, "a@example.com": 1 }, "*"]
+  ])(
+    "is refused if a transform would get an undeclared key of a loose object: %s",
+    (_, schema, value, path) =>
+      assertRefused(schema, value, `would get the key ${path}, which the schema doesn't declare`)
+  )
+
+  it("is sent if that key is undefined", () =>
+    assertStored(transform(loose({ price: text }), seal), { ...clean, extra: undefined }, clean))
+
+  it("is refused by the key that a strict object lacks", () =>
+    assertRefused(strict({ price: text }), row, "passwordHash: the schema refuses this further key"))
+
+  it("never reads a key that it drops", async () => {
+    const circle: Record<string, unknown> = {}
+    const value = { ...clean, circle, bytes: Buffer.alloc(1), map: new Map(), n: NaN }
+    circle.self = Object.defineProperty(value, "lazy", { enumerable: true, get: () => assert.fail() })
+    await assertStored(priced, value, clean)
   })
 
-  const circle: Record<string, unknown> = {}
-  circle.self = circle
+  it("shows the problems of the member with the value's tag, or else names the tag", async () => {
+    const schema = object({ event: tagged(object({ tag: literal("a") }), object({ tag: literal("b"), n: number })) })
+    await assertRefused(schema, { event: { tag: "b" } }, "event.n: is missing")
+    await assertRefused(
+      schema,
+      { event: { tag: passwordHash } },
+      "event: it fits no member of its union; check its tag"
+    )
+  })
+})
 
-  it.each([NaN, new Map(), Buffer.alloc(1), () => 1, [undefined], circle])("may hold anything: %#", async (extra) => {
-    for (const schema of [item, valibotItem, z.union([z.string(), item]).transform(seal)]) {
-      assert.deepInclude(await send(schema, { ...clean, extra }), { text: JSON.stringify(clean) })
+describe("a message", () => {
+  const priced = z.object({ price: z.string() })
+  const tree: z.ZodType = priced.extend({
+    get next() {
+      return tree.optional()
     }
   })
+  const makeTree = (): z.ZodType => priced.extend({ next: z.lazy(makeTree).optional() })
+  const nest = (depth: number): object => depth === 0 ? { a: "a" } : { next: nest(depth - 1), a: "a" }
+  const nested = [{ ...row, next: row }, { ...clean, next: clean }] as const
 
-  it("is stored in neither part of a pair", async () => {
-    const codec = Codec.keyValue(Codec.standard(item), Codec.nullable(Codec.standard(item)))
+  it.each<[string, AnySchema, unknown?, unknown?]>([
+    ["zod/mini", mini.object({ price: mini.pipe(mini.string(), mini.transform((it) => seal(it))) })],
+    ["an async schema", z.union([z.object({ price: z.string().min(9) }), priced]).refine(async () => true)],
+    [
+      "an async schema of valibot",
+      v.pipeAsync(v.objectAsync({ price: v.string() }), v.transformAsync(async (it) => seal(it)))
+    ],
+    ["a recursion", tree, ...nested],
+    ["a recursion that makes new schemas", makeTree(), ...nested],
+    ["a recursion of ArkType", scope({ a: { "+": "delete", price: "string", "next?": "a" } }).export().a, ...nested],
+    ["a tuple's further item", v.tuple([v.object({ price: v.string() })]), [row, passwordHash], [clean]],
+    ["a later member", z.union([priced, z.object({ passwordHash: z.string() })])],
+    ["an intersection", priced.and(z.union([z.object({}), z.object({ passwordHash: z.string() })]))],
+    ["an object after any value", z.unknown().pipe(priced)],
+    ["the same in ArkType", type("object").to({ "+": "delete", price: "string" })],
+    ["a member that is chosen by the input", v.lazy((input) => input ? v.object({ price: v.string() }) : v.null())],
+    ["an Error", z.object({ message: z.string() }), new RangeError("far"), { message: "far" }]
+  ])(
+    "holds only the declared fields: %s",
+    (_, schema, value = row, stored = clean) => assertStored(schema, value, stored)
+  )
+
+  it("holds the fields of all members of ArkType's union that accept the value", () => {
+    const schema = type({ "+": "delete", price: "string" }).or({ "+": "delete", n: "number" })
+    return assertStored(schema, { ...row, n: 1 }, { ...clean, n: 1 })
+  })
+
+  it("holds the undeclared key in neither part of a pair", async () => {
+    const codec = Codec.keyValue(Codec.standard(priced), Codec.nullable(Codec.standard(priced)))
     const bytes = await Effect.runPromise(codec.encode({ key: row, value: row }))
     assert.notInclude(Buffer.from(bytes!).toString(), passwordHash)
   })
 
-  it("is not read", async () => {
-    const value = Object.defineProperty({ ...clean }, "lazy", { enumerable: true, get: () => assert.fail() })
-    assert.deepInclude(await send(item, value), { text: JSON.stringify(clean) })
-  })
+  it.each([z.coerce.boolean(), z.coerce.string(), z.union([z.coerce.boolean(), priced.loose()])])(
+    "doesn't hold an entity that is given for a coerced field: %#",
+    async (hasOwner) => {
+      for (const owner of [new Entity(), row, [row]]) {
+        await assertRefused(
+          z.object({ hasOwner }),
+          { hasOwner: owner },
+          "hasOwner: this ",
+          "Convert it before the send"
+        )
+      }
+    }
+  )
 
-  it.each<[string, AnySchema, unknown?]>([
-    ["a preprocessor", z.preprocess((it: any) => ({ ...it }), item)],
-    ["a loose object", z.looseObject({ price: z.string() }).transform(seal)],
-    ["ArkType", type({ price: "string" }).pipe(seal)],
-    ["a class with a public and a private field", priced.loose().transform((it) => new Money(it.passwordHash))],
-    ["a strict object with a fallback", z.strictObject({ price: z.string() }).catch({ price: "0" })],
-    ["bytes that a transform reads", z.looseObject({}).transform((it) => it.passwordHash), {
-      passwordHash: Buffer.alloc(1)
-    }]
-  ])("fails the send by its name if it may matter: %s", async (_, schema, value = row) => {
-    const { error } = await send(schema, value)
-    assert.include(error, "passwordHash")
-    assert.notInclude(error, passwordHash)
-  })
+  it("is refused if overwrite would get an undeclared key", () =>
+    assertRefused(priced.loose().overwrite(same), row, "would get the key passwordHash"))
 
-  it("is not named if it looks like data", async () => {
-    assert.include((await send(z.looseObject({}).transform(seal), { "a@example.com": 1 })).error, "the key *,")
-  })
-
-  it("fails the send if its removal would choose another member", async () => {
-    const schema = z.union([z.strictObject({ price: z.string() }).transform(() => 1), item])
-    assert.include((await send(schema, row)).error, "fits an earlier member")
-  })
+  it("is refused if an undeclared key would cause the fallback of its object", () =>
+    assertRefused(priced.strict().catch(clean), row, "passwordHash"))
 
   it.each<[string, AnySchema, unknown]>([
-    ["a loose object", z.looseObject({ price }), row],
-    ["a record that becomes a class", z.record(z.string(), z.string()).transform(seal), row],
-    ["a key that becomes a symbol", z.looseObject({}).transform((it) => ({ [Symbol.for("a")]: it.price })), clean],
-    ["an Error's cause", z.looseObject({}).transform((it) => new Error("", { cause: it.price })), clean],
-    ["a field of any type", z.object({ data: z.unknown() }).transform(seal), { data: row }]
-  ])("is told from one that the schema keeps: %s", async (_, schema, value) => {
-    assert.deepInclude(await send(schema, value), { text: JSON.stringify(value) })
+    ["without its undeclared key", z.union([priced.strict().transform(() => 1), priced]), row],
+    [
+      "with its default",
+      z.union([z.object({ id: z.string() }), priced.extend({ id: z.string().default(randomId) })]),
+      clean
+    ],
+    [
+      "with the default of an intersection's other side",
+      z.object({ id: z.string().default(randomId) }).and(z.union([z.object({ id: z.string() }), priced])),
+      clean
+    ]
+  ])(
+    "is refused if it would fit another member %s",
+    (_, schema, value) => assertRefused(schema, value, "member of its union", "give each member a tag")
+  )
+
+  it("is refused if the text of a Date chooses another member than the Date", async () => {
+    const [value, ofText] = [{ at: new Date(0), n: 1 }, z.object({ at: z.string() })]
+    await assertRefused(z.union([ofText, z.object({ at: z.date(), n: z.number() })]), value, "would read another value")
+    await assertRefused(z.union([ofText, z.object({ n: z.number() })]), value, "fits another member")
+  })
+
+  it("is written by the member that accepts only its JSON, if no other accepts the value", () => {
+    const id = { toJSON: () => "a" }
+    const schema = z.union([z.object({ id: z.string().min(2), n: z.number() }), z.object({ id: z.string() })])
+    return assertStored(schema, { id, n: 1, lazy: { toJSON: () => assert.fail() } }, { id })
+  })
+
+  it("takes no doubled work at each level of a recursive union whose first member refuses late", () => {
+    const next = z.lazy((): z.ZodType => node).optional()
+    const node = z.union([z.object({ next, a: z.string().min(2) }), z.object({ next, a: z.string() })])
+    return assertStored(node, nest(40))
+  })
+
+  it("may be nested deeply", () => assertStored(z.json(), nest(600)))
+
+  it("is refused soon if the value contains itself, although each member of a union follows it", () => {
+    const next = z.lazy((): z.ZodType => node)
+    const node = z.union([z.object({ a: z.string().min(2), next }), z.object({ a: z.string(), next })])
+    const circle = { a: "a", next: {} }
+    circle.next = circle
+    return assertRefused(node, circle, "has no end")
   })
 })
 
-describe("a class with a public and a private field", () => {
-  it("is not stored as a default that reads back as another", async () => {
-    const money = z.object({ amount: z.number().optional() }).transform((it) => new Money(it.amount))
-    assert.deepInclude(await send(z.object({ a: money.default(new Money(5)) }), {}), { text: "{}" })
+describe("a message of another library", () => {
+  const foreign = (validate: (input: any) => unknown): AnySchema => ({
+    "~standard": { version: 1, vendor: "other", validate: (input) => ({ value: validate(input) }) }
+  })
+  class Priced extends Schema.Class<Priced>("Priced")({ price: Schema.FiniteFromString }) {}
+
+  it("is the value if the output has its keys", async () => {
+    await assertStored(foreign((it) => ({ price: seal(it.price) })), clean)
+    await assertStored(foreign((it) => ({ tags: new Set(it.tags) })), { tags: ["a"] })
+    await assertStored(Schema.toStandardSchemaV1(Priced), clean)
   })
 
-  it("shows by a getter that a transform reads a key", async () => {
-    class Noted {
-      readonly #note: unknown
-      constructor(note: unknown) {
-        this.#note = note
-      }
-      get note() {
-        return this.#note
-      }
-    }
-    const schema = type({}).pipe((it: any) => new Noted(it.note))
-    assert.deepInclude(await send(schema, { note: "a" }), { text: `{"note":"a"}` })
+  it("is the output if that has other keys", async () => {
+    await assertStored(Schema.toStandardSchemaV1(Schema.Array(Schema.Struct({ price: Schema.String }))), [row], [clean])
+    await assertStored(foreign(({ id = randomId(), price }) => ({ price, id })), row, { ...clean, id: "random" })
   })
 
-  it("fails the send as a default that is made anew, with advice that works", async () => {
-    const money = z.number().transform((it) => new Money(it))
-    const { error } = await send(z.object({ a: money.default(() => new Money(0)) }), {})
-    assert.match(error!, /can't tell whether it is always the same.*prefault/)
-    assert.deepInclude(await send(z.object({ a: money.prefault(0) }), {}), { text: `{"a":0}` })
+  it("is refused by such a key if the schema doesn't read its output back", async () => {
+    await assertRefused(Schema.toStandardSchemaV1(Priced), row, "drops or adds the key passwordHash")
+    await assertRefused(foreign(({ price }) => ({ price: `${price}0` })), row, "drops or adds the key passwordHash")
   })
 
-  it("doesn't hide that JSON lacks a part", async () => {
-    const { error } = await send(z.object({ a: z.any().transform((it) => new Money(it)) }), { a: NaN })
-    assert.include(error, "only finite numbers")
-  })
-})
-
-describe("a class whose toJSON leaves out a field", () => {
-  class User {
-    readonly id: unknown
-    readonly email: unknown
-    readonly requestId = randomUUID()
-    constructor({ emailAddress, id }: any) {
-      this.id = id
-      this.email = emailAddress
-    }
-    toJSON() {
-      return { id: this.id }
-    }
-  }
-  const toUser = (it: unknown) => new User(it)
-  const fields = z.object({ id: z.string(), emailAddress: z.string().optional() })
-
-  it.each<[string, AnySchema, object]>([
-    ["respelled", z.preprocess(camelCase, fields.transform(toUser)), { email_address: "a" }],
-    ["renamed", z.preprocess((it: any) => ({ ...it, emailAddress: it.mail }), fields.transform(toUser)), { mail: "a" }],
-    ["undeclared", z.looseObject({ id: z.string() }).transform(toUser), { emailAddress: "a" }]
-  ])("keeps the key for that field, and no other: %s", async (_, schema, email) => {
-    const value = { id: "1", ...email }
-    assert.deepInclude(await send(schema, { ...value, passwordHash }), { text: JSON.stringify(value) })
-  })
-})
-
-describe("a class whose toJSON hides its content", () => {
-  class Private {
-    readonly #text: unknown
-    constructor(text: unknown) {
-      this.#text = text
-    }
-    reveal() {
-      return this.#text
-    }
-    toJSON() {
-      return "[hidden]"
-    }
-  }
-  class Public {
-    readonly text: unknown
-    constructor(text: unknown) {
-      this.text = text
-    }
-    reveal() {
-      return this.text
-    }
-    toString() {
-      return "[hidden]"
-    }
-    toJSON() {
-      return this.toString()
-    }
-  }
-  const texts = new WeakMap<object, unknown>()
-  class Weak {
-    readonly kind = "key"
-    constructor(text: unknown) {
-      texts.set(this, text)
-    }
-    reveal() {
-      return texts.get(this)
-    }
-    toJSON() {
-      return "[hidden]"
-    }
-  }
-  class Account {
-    readonly #id = 1
-    readonly #token: unknown
-    constructor(token: unknown) {
-      this.#token = token
-    }
-    reveal() {
-      return this.#token
-    }
-    toJSON() {
-      return { id: this.#id }
-    }
-  }
-
-  describe.each<[string, (text: unknown) => unknown]>([
-    ["a private field", (it) => new Private(it)],
-    ["a public field", (it) => new Public(it)],
-    ["a WeakMap", (it) => new Weak(it)],
-    ["one of two private fields", (it) => new Account(it)],
-    ["a Redacted", (it) => Redacted.make(it, { label: "key" })]
-  ])("%s", (_, hide) => {
-    const optional = z.object({ apiKey: z.any().optional() })
-    const hidden = (it: any) => ({ apiKey: hide(it.apiKey ?? "") })
-    const loose = z.looseObject({}).transform((it) => hidden(camelCase(it)))
-
-    it.each<[string, AnySchema, object, string]>([
-      ["after a preprocessor", z.preprocess(camelCase, optional).transform(hidden), { api_key: "a" }, "a"],
-      ["within a preprocessor", z.preprocess(camelCase, optional.transform(hidden)), { apiKey: "a" }, "a"],
-      ["of an absent field", z.object({ apiKey: z.any().optional().transform((it) => hide(it ?? "")) }), {}, ""],
-      ["of null", optional.transform(hidden), { apiKey: null }, ""],
-      ["of an undeclared key", loose, { api_key: "a" }, "a"]
-    ])("gives consumers that content, or fails the send: %s", async (_, schema, value, content) => {
-      const { error, text } = await send(schema, value)
-      if (error !== undefined) return assert.include(error, "api_key, and the codec can't tell")
-      const { apiKey } = await Effect.runPromise(Codec.standard(schema).decode(Buffer.from(text)))
-      assert.strictEqual(Redacted.isRedacted(apiKey) ? Redacted.value(apiKey) : apiKey.reveal(), content)
-    })
-  })
-
-  it("is not stored in place of a default, although its mask shows a part", async () => {
-    class Card {
-      readonly #digits: string
-      constructor(digits: string) {
-        this.#digits = digits
-      }
-      reveal() {
-        return this.#digits
-      }
-      toJSON() {
-        return `****${this.#digits.slice(-4)}`
-      }
-    }
-    const [digits, card] = ["4242424242424242", z.string().transform((it) => new Card(it))]
-    const fields = [card.prefault(digits), card.default(() => new Card(digits)), card.catch(() => new Card(digits))]
-    for (const object of fields.map((card) => z.object({ card }))) {
-      for (const schema of [object, z.preprocess(camelCase, object)]) {
-        const { error, text } = await send(schema, {})
-        assert.isUndefined(error)
-        assert.strictEqual(schema.parse(JSON.parse(text!)).card.reveal(), digits)
-      }
-    }
-  })
-
-  it("is told from one whose toJSON and getters show each private field", async () => {
-    class Amount {
-      readonly #digits: unknown
-      static readonly #euro = "EUR"
-      readonly #code = Amount.#euro
-      constructor(digits: unknown) {
-        this.#digits = digits
-      }
-      get currency() {
-        return this.#code
-      }
-      toString() {
-        return `${this.#digits}`
-      }
-      toJSON() {
-        return `${this}`
-      }
-    }
-    const schema = priced.loose().transform((it) => [new Amount(it.price), new URL("https://example.com")])
-    assert.deepInclude(await send(schema, row), { text: JSON.stringify(clean) })
-  })
-})
-
-describe("a value that JSON can't carry is sent if it arrives equal", () => {
-  it.each<[string, z.ZodType, unknown]>([
-    ["a NaN that falls back anyway", z.object({ n: z.number().catch(0) }), { n: NaN }],
-    ["an undefined item", z.array(z.string().nullish().transform((it) => it ?? "")), [undefined]],
-    ["an Error", z.object({ name: z.string(), message: z.string() }), new RangeError("far")],
-    ["bytes that no transform reads", z.preprocess((it: any) => ({ a: it.b }), z.object({ a: z.number() })), {
-      b: 1,
-      photo: Buffer.alloc(1)
-    }],
-    ["an empty query", z.object({ a: z.instanceof(URLSearchParams).default(() => new URLSearchParams()) }), {}],
-    ["a constant default of this moment", z.object({ at: z.date().default(new Date()) }), {}]
-  ])("%s", async (_, schema, value) => {
-    assert.deepInclude(await send(schema, value), { first: shown(schema.parse(value)) })
+  it("is refused with the library's problems", async () => {
+    assert.include((await send(Schema.toStandardSchemaV1(Priced), { price: 1 })).error, "this number is refused")
   })
 })

@@ -62,7 +62,6 @@ const libraries: Record<string, Library> = {
       [v.pipe(v.string(), v.trim()), " x "],
       [v.nullable(v.number(), 3), null],
       [v.pipe(v.unknown(), v.transform((it: any) => new Date(it))), date],
-      [v.fallback(v.bigint(), 0n), 0n],
       [v.union([v.date(), v.string()]), date, "text"],
       [v.fallback(v.bigint(), 0n), 5n, "refused"]
     ],
@@ -144,8 +143,7 @@ describe("the values of Codec.standard", () => {
       n: 7
     }],
     ["beside a refused undefined field", z.strictObject({ d: z.date().catch(epoch) }), { u: undefined, d: date }],
-    ["a URL", z.instanceof(URL).nullable().catch(null), new URL("https://example.com")],
-    ["an instance", z.instanceof(Point).nullable().catch(null), new Point()]
+    ["a URL", z.instanceof(URL).nullable().catch(null), new URL("https://example.com")]
   ])("are refused with the field's name if they would change: %s", (_, at, value) => {
     const codec = Codec.standard(z.object({ id: z.string().default(randomUUID), at }) as AnySchema)
     assert.include(whyNotEncoded(codec, { at: value }), "would read another value at at")
@@ -154,7 +152,9 @@ describe("the values of Codec.standard", () => {
   it.each<[string, AnySchema]>([
     ["zod 3", z3.lazy(() => z3.object({ at: z3.date().catch(epoch) }))],
     ["zod/mini", mini.object({ at: mini.catch(mini.date(), epoch) })],
-    ["a renamed field", z.preprocess((it: any) => ({ to: it.at }), z.object({ to: z.date().catch(epoch) }))]
+    ["a field after a preprocessor", z.preprocess((it) => it, z.object({ at: z.date().catch(epoch) }))],
+    ["a field's preprocessor", z.object({ at: z.preprocess((it) => it, z.date().transform(Number).catch(0)) })],
+    ["a member", z.object({ at: z.union([z.null(), z.date().transform(Number).catch(0)]) })]
   ])("are refused for the fallback of %s", (_, schema) => {
     assert.include(whyNotEncoded(Codec.standard(schema), { at: date }), "would read another value")
   })
@@ -177,50 +177,37 @@ describe("the values of Codec.standard", () => {
     ],
     ["beside a catch", z.object({ n: bigOrNumber, d: z.coerce.date().catch(epoch) }), { n: 5n, d: date }]
   ])("are refused if JSON changes a Date or a bigint: %s", (_, schema, value) => {
-    assert.include(whyNotEncoded(Codec.standard(schema), value), "is read differently from JSON")
+    assert.include(whyNotEncoded(Codec.standard(schema), value), "would read another value")
   })
 
-  it.each<[string, AnySchema]>([
-    ["zod", z.object({ at: z.date().default(() => new Date()) })],
-    [
-      "zod, beside a transform",
-      z.object({ at: z.date().default(() => new Date()).readonly(), n: z.string().default("1").transform(Number) })
-    ],
-    ["zod 3", z3.object({ at: z3.date().default(() => new Date()) })],
-    ["valibot", v.object({ at: v.optional(v.date(), () => new Date()) })],
-    ["ArkType", type({ at: ["Date", "=", () => new Date()] })]
-  ])("are refused if each consumer would make its own default: %s", (_, schema) => {
-    assert.include(whyNotEncoded(Codec.standard(schema), {}), "the default of at can't be stored")
+  it("are refused if a fallback would replace an instance", () => {
+    const codec = Codec.standard(z.object({ at: z.instanceof(Point).nullable().catch(null) }))
+    assert.include(whyNotEncoded(codec, { at: new Point() }), "at: the schema takes an instance")
   })
 
-  it("are sent if a transform sets a time", () => {
-    const schema = z.object({ seen: z.date().optional() }).transform((it) => ({ ...it, seen: new Date() }))
-    assert.deepStrictEqual(send(schema, {}).json, {})
+  it("are refused if another member would read them without an undefined field", () => {
+    const codec = Codec.standard(z.union([z.object({ u: z.unknown(), n: z.number() }), z.object({})]))
+    assert.include(whyNotEncoded(codec, { u: undefined, n: 3 }), "would read another value")
   })
 
   it.each<[string, AnySchema, unknown]>([
     ["a label", z.union([z.date(), z.string()]).transform((it) => `at ${it}`), date],
-    ["a member that needs an undefined field", z.union([z.object({ u: z.unknown(), n: z.number() }), z.object({})]), {
-      u: undefined,
-      n: 3
-    }],
-    ["an undefined entry with a default", v.record(v.string(), v.optional(v.number(), 5)), { u: undefined }],
-    ["an undefined field that is filled", v.object({ u: v.fallback(v.optional(v.number()), 5) }), { u: undefined }],
-    ["a transform that sees an undefined field", z.object({ u: z.string().optional() }).transform((it) => "u" in it), {
-      u: undefined
-    }],
-    [
-      "such a transform after an unused catch",
-      z.record(z.string(), z.string().optional()).catch({}).transform((it) => Object.keys(it)),
-      { u: undefined, n: "1" }
-    ],
+    ["a flag", z.coerce.boolean(), 0n],
     [
       "beside a fallback",
       v.object({ d: v.pipe(v.unknown(), v.transform((it) => `at ${it}`)), n: v.fallback(v.number(), 0) }),
       { d: date, n: 1 }
     ]
-  ])("are sent with one warning if no fallback changes them: %s", (_, schema, value) => {
+  ])("are sent with one warning if the schema makes something else of their text: %s", (_, schema, value) => {
     assert.match(send(schema, value).warnings.join("\n"), /^.* is read differently from JSON.*$/)
+  })
+
+  it.each<[string, AnySchema]>([
+    ["a second schema", z.union([z.date(), z.iso.datetime()]).pipe(z.coerce.date())],
+    ["a member", z3.union([z3.instanceof(Date), z3.string().transform((it) => new Date(it))])],
+    ["a preprocessor before a fallback", z.preprocess((it) => new Date(it as string), z.date().catch(epoch))]
+  ])("are sent without a warning if the text of a Date is converted by %s", (_, schema) => {
+    assert.deepInclude(send(schema, date), { back: date, warnings: [] })
   })
 
   it("are refused with all their problems beside many flat unions", () => {
@@ -308,7 +295,7 @@ describe("the values of Codec.standard", () => {
 
   it.each([
     ["at: this string is refused", z.object({ x: z.number(), at: z.date().optional() })],
-    ["have no end", endless]
+    ["has no end", endless]
   ])(
     "are refused if a getter can't be stored: %s",
     (words, schema) => assert.include(whyNotEncoded(Codec.standard(schema as AnySchema), new Counter()), words)
@@ -328,14 +315,9 @@ describe("the values of Codec.standard", () => {
     assert.include(whyNotEncoded(mixed, { items: [{ at: date, to: date }] }), "another value at items.0.to")
   })
 
-  it("lose their unknown keys, and stay unchanged, although the schema changes its argument", () => {
-    const change = (it: any) => (it.n++, delete it.pw, it)
-    const value = Object.freeze({ n: 1, pw: "s", at: date })
-    for (const fields of [{}, { c: z.number().default(0) }]) {
-      const { back, json } = send(z.preprocess(change, z.object({ n: z.number(), ...fields })), value)
-      assert.doesNotHaveAnyKeys(json, ["pw", "at"])
-      assert.strictEqual(back.n, 2)
-    }
+  it("are stored as they were given, although the schema changes its argument", () => {
+    const schema = z.preprocess((it: any) => (it.n++, it), z.object({ n: z.number() }))
+    assert.deepInclude(send(schema, Object.freeze({ n: 1 })), { json: { n: 1 }, back: { n: 2 } })
   })
 
   it("get one warning if the codec could not decode them", () => {
@@ -345,52 +327,5 @@ describe("the values of Codec.standard", () => {
     const warnings = warningsOf(sending(10_000), sending(200))
     assert.lengthOf(warnings, 1)
     assert.include(warnings[0], "raise maxDecodedSize")
-  })
-})
-
-describe("the defaults of Codec.standard", () => {
-  const id = z.string().default(randomUUID)
-  let ticks = 0
-  const later = () => new Date(++ticks)
-
-  it.each<[string, z.ZodType]>([
-    ["the current time", z.date().default(() => new Date())],
-    ["a Date that a fallback would replace", z.date().catch(epoch).default(later)],
-    ["a Date that would become text", z.union([z.date(), z.string()]).default(later)],
-    ["a text that a transform would change", z.string().transform((it) => `#${it}`).default(randomUUID)]
-  ])("refuse a value that leaves out %s", (_, at) => {
-    const schema = z.object({ list: z.array(z.object({ id, at, n: z.coerce.bigint().default(1n) })) })
-    assert.include(
-      whyNotEncoded(Codec.standard(schema), { list: [{}, {}] }),
-      "the default of list.*.at can't be stored"
-    )
-  })
-
-  it("are stored in lists and in another default, beside one that can't be", () => {
-    const item = z.object({ id, at: z.date().default(epoch), n: z.coerce.bigint().default(1n) })
-    const { json } = send(z.object({ list: z.array(item), meta: item.prefault({}) }), { list: [{}, {}] })
-    for (const stored of [...json.list, json.meta]) assert.hasAllKeys(stored, ["id", "n"])
-  })
-
-  it("get no warning if they can't be stored but never vary", () => {
-    const { json, warnings } = send(
-      z.object({ id, at: z.date().default(epoch), set: z.set(id).default(new Set()) }),
-      {}
-    )
-    assert.hasAllKeys(json, ["id"])
-    assert.isEmpty(warnings)
-  })
-
-  it("are stored one by one for valibot and ArkType too", () => {
-    for (
-      const schema of [
-        v.object({ id: v.optional(v.string(), () => randomUUID()), at: v.optional(v.date(), epoch) }),
-        type({ id: type("string").default(() => randomUUID()), at: type("Date").default(() => epoch) })
-      ]
-    ) {
-      const { json, warnings } = send(schema, {})
-      assert.hasAllKeys(json, ["id"])
-      assert.isEmpty(warnings)
-    }
   })
 })

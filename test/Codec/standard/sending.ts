@@ -1,23 +1,17 @@
-/** The classes, schemas and rows that the tests of stored keys and defaults share. */
+/** Sends values through `Codec.standard`, and has the functions and rows that its tests share. */
+import { assert } from "@effect/vitest"
 import { Effect, Exit } from "effect"
 import type { StandardSchemaV1 } from "effect/StandardSchema"
 import { randomUUID } from "node:crypto"
 import { inspect } from "node:util"
-import * as v from "valibot"
-import { z } from "zod"
 import * as Codec from "../../../src/Codec.ts"
 import { memoize } from "../../../src/Codec/effectSchema/members.ts"
+import { listOf } from "../../../src/Codec/registry/topicRules.ts"
+import { unwritableBy } from "../../../src/Codec/registry/topicWriting.ts"
 
 export type AnySchema = StandardSchemaV1<any, any>
 
-export class Decimal {
-  readonly digits: unknown
-  constructor(digits: unknown) {
-    this.digits = digits
-  }
-}
-
-/** Has neither fields nor `toJSON`. */
+/** Has neither fields nor `toJSON`, so only a test sees its content. */
 export class Sealed {
   readonly #content: unknown
   constructor(content: unknown) {
@@ -28,27 +22,22 @@ export class Sealed {
   }
 }
 
-/** Shows only a part of its content. */
-export class Money {
-  readonly currency = "EUR"
-  readonly #amount: unknown
-  constructor(amount: unknown) {
-    this.#amount = amount
-  }
-  [inspect.custom]() {
-    return { amount: this.#amount }
-  }
-}
-
+export const seal = (it: unknown) => new Sealed(it)
+export const same = (it: any): any => it
 export const camelCase = (it: any): any =>
   Object.fromEntries(Object.entries(it).map(([key, part]) => [key.replace(/_(.)/g, (_, c) => c.toUpperCase()), part]))
 
-export const seal = (it: any) => new Sealed(it)
 export const shown = (value: unknown) =>
   inspect(value, { depth: null, sorted: true, breakLength: Infinity, compact: true })
 
+export const randomId = () => `random-${randomUUID()}`
+export const withoutIds = (text: string) => text.replaceAll(/random-[\da-f-]{36}/g, "random")
+
+export const passwordHash = "secret"
+export const [row, clean] = [{ price: "1", passwordHash }, { price: "1" }]
+
 /** All values of a schema go through one codec, so that a send would show what an earlier one has left behind. */
-export const senderOf = memoize((schema: AnySchema) => Codec.standard(schema))
+const senderOf = memoize((schema: AnySchema) => Codec.standard(schema))
 
 /** Gives the stored text and what two consumers read, or the error's message. */
 export const send = (schema: AnySchema, value: unknown) =>
@@ -59,33 +48,19 @@ export const send = (schema: AnySchema, value: unknown) =>
     return { text: Buffer.from(sent.value!).toString(), first: yield* read(), second: yield* read() }
   }))
 
-export const passwordHash = "secret"
-export const price = z.string().transform(seal)
-export const item = z.object({ price })
-export const valibotItem = v.object({ price: v.pipe(v.string(), v.transform(seal)) })
-export const [row, clean] = [{ price: "1", passwordHash }, { price: "1" }]
+/** Why a producer of a schema wouldn't start. Empty if it would. */
+export const whyNotStarted = (schema: AnySchema): string => listOf(unwritableBy(senderOf(schema)))
 
-export const user = z.object({ userId: z.string() })
-export const [snakeRow, snakeClean] = [{ user_id: "1", password_hash: passwordHash }, { user_id: "1" }]
-export const priced = z.object({ price: z.string() })
-
-export const tree: z.ZodType = z.object({
-  price,
-  get next() {
-    return tree.optional()
-  }
-})
-
-export const camelCaseInPlace = (it: any): unknown => {
-  for (const key of Object.keys(it).filter((key) => key.includes("_"))) {
-    Object.assign(it, camelCase({ [key]: it[key] }))
-    delete it[key]
-  }
-  return it
+/** A producer starts, the message has exactly this JSON, and two consumers read the same. A random id counts as `"random"`. */
+export const assertStored = async (schema: AnySchema, value: unknown, json: unknown = value) => {
+  const { error, first, second, text } = await send(schema, value)
+  assert.strictEqual(whyNotStarted(schema), "")
+  assert.strictEqual(withoutIds(text ?? error), JSON.stringify(json))
+  assert.strictEqual(first, second)
 }
 
-export const withoutBlanks = (it: any): unknown =>
-  camelCase(Object.fromEntries(Object.entries(it).map(([key, part]) => [key, part === "" ? undefined : part])))
-
-export const randomId = () => `random-${randomUUID()}`
-export const withoutIds = (text: string) => text.replaceAll(/random-[\da-f-]{36}/g, "random")
+export const assertRefused = async (schema: AnySchema, value: unknown, ...words: ReadonlyArray<string>) => {
+  const { error, text } = await send(schema, value)
+  for (const it of words) assert.include(error ?? `stored ${text}`, it)
+  assert.notInclude(error, passwordHash)
+}

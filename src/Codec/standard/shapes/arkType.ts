@@ -1,0 +1,80 @@
+/** Reads the shape of a type of ArkType, from the nodes to which it reduces a definition. */
+import {
+  defaultOf,
+  instanceOf,
+  lazyOf,
+  literalOf,
+  type Node,
+  objectOf,
+  pipeOf,
+  readerOf,
+  type Step,
+  wrapperOf
+} from "./builders.ts"
+import type { Shape } from "./shape.ts"
+
+/** An optional field or item. `holder` has its default, if there is one. */
+const optionalOf = (node: Node, holder: Node): Shape =>
+  "default" in holder
+    ? defaultOf(node, shapeOfArkType(node), holder.default)
+    : wrapperOf(node, shapeOfArkType(node), [undefined])
+
+const ofSequence = (schema: Node, { postfix, tuple, variadic }: Node): Shape => {
+  if (postfix !== undefined) return { kind: "foreign", schema }
+  const items = (tuple as ReadonlyArray<Node>).filter((it) => it.kind !== "variadic")
+    .map((it) => it.kind === "prefix" ? shapeOfArkType(it.node) : optionalOf(it.node, it))
+  return { kind: "list", schema, items, others: variadic ? shapeOfArkType(variadic) : "refuse" }
+}
+
+const ofStructure = (schema: Node, { index = [], props, sequence, undeclared }: Node): Shape => {
+  if (sequence !== undefined) return ofSequence(schema, sequence)
+  // The shapes have no words for a signature that covers only some keys.
+  if (index.some((it: Node) => it.signature.domain !== "string")) return { kind: "foreign", schema }
+  const fieldOf = ({ inner, key, kind, value }: Node) =>
+    [key, kind === "required" ? shapeOfArkType(value) : optionalOf(value, inner)] as const
+  const others = undeclared === "delete" ? "drop" : undeclared === "reject" ? "refuse" : "loose"
+  return objectOf(schema, () => props.map(fieldOf), index.length > 0 ? shapeOfArkType(index[0].value) : others)
+}
+
+const ofMorph = (schema: Node, { children: [first], morphs }: Node): Shape => {
+  const items: ReadonlyArray<Node> = morphs[0] === first ? morphs.slice(1) : morphs
+  const steps = items.map((it): Step => "~standard" in it ? shapeOfArkType(it) : "function")
+  return pipeOf(
+    schema,
+    shapeOfArkType(first),
+    steps,
+    (count) => count === 0 ? first : first.pipe(...items.slice(0, count))
+  )
+}
+
+/** A node without a basis is `unknown`. */
+const ofBasis = (schema: Node, { domain = "object", proto }: Partial<Node> = {}): Shape =>
+  domain === "object" ? instanceOf(schema, proto ?? Object) : { kind: "scalar", schema, type: domain }
+
+export const shapeOfArkType: (schema: Node) => Shape = readerOf((schema) => {
+  const node: Node = schema.internal
+  switch (node.kind) {
+    case "alias":
+      return lazyOf(schema, () => shapeOfArkType(node.resolution))
+    case "unit":
+      return literalOf(schema, [node.unit])
+    case "union":
+      return {
+        kind: "union",
+        schema,
+        members: node.branches.map(shapeOfArkType),
+        isOrdered: node.inner.ordered === true
+      }
+    case "morph":
+      return ofMorph(schema, node)
+    case "domain":
+    case "proto":
+      return ofBasis(schema, node)
+    case "intersection":
+      return node.structure === undefined
+        ? ofBasis(schema, node.basis ?? undefined)
+        : ofStructure(schema, node.structure)
+    default:
+      return { kind: "foreign", schema }
+  }
+})
