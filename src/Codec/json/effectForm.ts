@@ -7,14 +7,36 @@
  *
  * Pure.
  */
+import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
+import * as SchemaGetter from "effect/SchemaGetter"
+import * as SchemaTransformation from "effect/SchemaTransformation"
 import { copy } from "../../internal/effectInternals.ts"
 import { mapChildren, oncePerNode } from "../effectSchema/schemaNodes.ts"
-import { isJsonNode, keepingBigInts, readingDigits } from "./longIntegers.ts"
+import { hasFields } from "../plainData.ts"
+import { checkingWrites, hasJsonForm, isJsonNode, keepingBigInts, readingDigits } from "./longIntegers.ts"
 
 const takesUndefined = (node: SchemaAST.AST): boolean =>
   node._tag === "Undefined" || (node._tag === "Union" && node.types.some(takesUndefined))
+
+/** Effect leaves `Schema.Any` as it is, so `JSON.stringify` would turn a `Date` in it into text, and `NaN` into null. */
+const withJsonCheck = (node: SchemaAST.Any): SchemaAST.AST => {
+  const [{ to, transformation }] = Schema.toCodecJson(Schema.Unknown).ast.encoding!
+  const json = checkingWrites(copy(to as SchemaAST.Declaration, { context: node.context }))
+  return copy(node, { encoding: [new SchemaAST.Link(json, transformation)] })
+}
+
+const isEmptyStruct = (node: SchemaAST.AST): boolean =>
+  node._tag === "Objects" && node.propertySignatures.length + node.indexSignatures.length === 0
+
+/** It passes an instance of a class without fields. */
+const holdingJson = SchemaTransformation.makeTransformation({
+  decode: SchemaGetter.passthrough(),
+  encode: SchemaGetter.checkEffect((value) =>
+    Effect.succeed(hasJsonForm(hasFields(value) ? { ...value } : value) || "Expected JSON value")
+  )
+})
 
 /** Changes a schema so that an optional field that is `undefined` is omitted from the JSON, and long integers keep their digits. */
 const adjusted = oncePerNode((node): SchemaAST.AST => {
@@ -25,6 +47,9 @@ const adjusted = oncePerNode((node): SchemaAST.AST => {
     return copy(node, { encoding: [...node.encoding.slice(0, -1), link] as unknown as SchemaAST.Encoding })
   }
   if (isJsonNode(node)) return readingDigits(node)
+  if (node._tag === "Any") return withJsonCheck(node)
+  // A struct without fields keeps any value too. Its encoded side stays a struct, as which unions and definitions know it.
+  if (isEmptyStruct(node)) return copy(node, { encoding: [new SchemaAST.Link(node, holdingJson)] })
   const changed = mapChildren(node, adjusted)
   if (node._tag !== "Union" || !SchemaAST.isOptional(node) || !takesUndefined(node)) return changed
   // `undefined` comes first in the union, because the first matching member encodes. `null` is still decoded.

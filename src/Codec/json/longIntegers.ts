@@ -4,6 +4,7 @@
  * `Schema.Unknown` takes that `bigint`, and also writes it. `Schema.Json` has no `bigint` in its type, so it gets the digits as text.
  */
 import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
 import type * as SchemaAST from "effect/SchemaAST"
 import { copy } from "../../internal/effectInternals.ts"
 import { declaredAs } from "../effectSchema/members.ts"
@@ -28,6 +29,10 @@ const withDigits = (value: unknown, copies = new Map<object, object>()): unknown
   return result
 }
 
+const isJson = Schema.is(Schema.Json)
+
+export const hasJsonForm = (value: unknown): boolean => isJson(value) || isJson(withDigits(value))
+
 /** Gives a value that `run` refuses a second try, with its long integers as text. */
 const retrying = (run: Run, keepsBigInts: boolean): Run => (types) => {
   const parse = run(types)
@@ -48,6 +53,12 @@ export const readingDigits = (json: SchemaAST.Declaration): SchemaAST.AST =>
 /** Changes the `Schema.Json` that is the encoded side of `Schema.Unknown`. */
 export const keepingBigInts = (json: SchemaAST.Declaration): SchemaAST.AST =>
   copy(json, { run: retrying(json.run, true) })
+
+/** The encoded side of `Schema.Any`. It writes what that of `Schema.Unknown` does, and reading needs no check. */
+export const checkingWrites = (json: SchemaAST.Declaration): SchemaAST.AST => {
+  const write = retrying(json.run, true)
+  return copy(json, { run: unlessEncoding(() => Effect.succeed, write), encodingRun: write })
+}
 
 /** Like `JSON.stringify`, but it writes long integers, and returns undefined for a value that has no JSON form. */
 export const stringify = (json: unknown): string | undefined => {

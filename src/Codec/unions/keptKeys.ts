@@ -142,8 +142,7 @@ export class KeptKeys {
     // `Void` takes any value, and keeps nothing of it.
     if (to._tag === "Void" || to._tag === "Never") return loss
     if (from._tag === "Void") return gain
-    // `JSON.stringify` refuses a bigint.
-    if (!Predicate.isObjectOrArray(value)) return typeof value === "bigint" && to._tag === "Any" ? loss : same
+    if (!Predicate.isObjectOrArray(value)) return same
     return this.compareObject(from, to, value)
   }
 

@@ -1,6 +1,6 @@
 /** A value that would arrive equal is sent, and one that would arrive as another kind of value is not. */
 import { assert, describe, it } from "@effect/vitest"
-import { BigDecimal, Effect, Schema } from "effect"
+import { BigDecimal, Effect, Option, Schema } from "effect"
 import protobuf from "protobufjs"
 import * as Codec from "../../../src/Codec.ts"
 import type { AnySchema } from "../everySchema.ts"
@@ -50,6 +50,43 @@ describe.each(["1741000000456789123", "1741000000456788992"])("the long integer 
     const loop: Array<unknown> = [BigInt(digits)]
     loop.push(loop)
     assert.include(whyNotEncoded(Codec.json(Unknown), loop), "JSON value")
+  })
+})
+
+describe("Schema.Any", () => {
+  const { Any } = Schema
+  class Holder extends Schema.Class<Holder>("Holder")({ a: Any }) {}
+  const changed = [new Date(0), new Date(NaN), new Map(), new Set(), NaN, Infinity, undefined, () => 1, new URL("a:b")]
+
+  describe.each<[string, (schema: AnySchema) => Codec.Codec<any>]>([
+    ["Codec.json", (schema) => Codec.json(schema, { definition: false })],
+    ["Java's forms", (schema) => Codec.json(schema, { definition: false, javaForms: true })],
+    ["Codec.effectful", (schema) => Effect.runSync(Codec.effectful("json", schema, { definition: false }))]
+  ])("with %s", (_, make) => {
+    it.each<[string, AnySchema, (part: unknown) => unknown]>([
+      ["a field", Any, (it) => ({ deep: [it] })],
+      ["an optional field", Schema.optional(Any), (it) => ({ deep: it })],
+      ["a list", List(Any), (it) => [it]],
+      ["a Record", Schema.Record(Text, Any), (it) => ({ key: it })],
+      ["a class", Holder, (a) => new Holder({ a })],
+      ["an Option", Schema.Option(Any), Option.some],
+      ["a union", Union([Text, Any]), (it) => [it]],
+      ["a struct without fields, which keeps any value", Struct({}), (it) => ({ deep: it })],
+      ["the encoded side", Any.pipe(Schema.decodeTo(Unknown)), (it) => [it]]
+    ])("refuses what JSON would change, and names the field: %s", (_, x, around) => {
+      const codec = make(Struct({ x }))
+      // The later rounds use generated code.
+      for (let i = 0; i < 110; i++) {
+        assert.deepStrictEqual(decode(codec, encode(codec, { x: around({ n: [null] }) })), { x: around({ n: [null] }) })
+      }
+      for (const part of changed) assert.match(whyNotEncoded(codec, { x: around(part) }), /JSON value[^]*\["x"\]/)
+    })
+  })
+
+  it("may still be absent or undefined in an optional field, and reads any JSON", () => {
+    const codec = Codec.json(Struct({ x: Schema.optional(Any), y: Schema.optionalKey(Any) }), { definition: false })
+    assert.strictEqual(encode(codec, { x: undefined }), hexOf("{}"))
+    assert.deepStrictEqual(decode(codec, hexOf(`{"x":1e999}`)), { x: Infinity })
   })
 })
 
