@@ -35,6 +35,7 @@ import { judgedBy, spreadChecks } from "./checkedUnions.ts"
 import { KeptKeys } from "./keptKeys.ts"
 import { keepingKinds, mayChangeKind } from "./keptKinds.ts"
 import type { Steps } from "./memberAttempt.ts"
+import { isNarrower } from "./narrowerRecords.ts"
 import { asUnion, isAmbiguous, mayDropKeys, mayHaveAmbiguity, unionBy } from "./overlap.ts"
 import { isTrial, withMemo } from "./unionMemo.ts"
 import { withTextChoice } from "./unionText.ts"
@@ -150,6 +151,12 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     cases[i].members.every((it) => it.isClass) ||
     (format === "AVRO" && !cases[j].isClass && [i, j].some((k) => cases[k].members[0].identifier !== undefined))
 
+  /** Whether a value that fits two named Avro records is written as the first, because the second only adds optional fields. */
+  const isPreferred = (i: number, j: number): boolean =>
+    format === "AVRO" && !isDecoding &&
+    [cases[i], cases[j]].every((it) => it.keys !== undefined && !it.isClass && it.members.length === 1) &&
+    isCertain(i, j) && isNarrower(cases[i].members[0], cases[j].members[0])
+
   const bothFit = (i: number, j: number): string => {
     const [first, second] = [Math.min(i, j), Math.max(i, j)].map((k) => titleOf(cases[k].members[0]))
     return `a value fits both ${first} and ${second}; give each member of the union a _tag`
@@ -221,16 +228,23 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
         if (mayRefuse && i !== fitting && !(yield* kept.parse(types[i], input, options))) {
           return yield* refuse("a part of the value fits two members of a nested union; give each of them a _tag")
         }
-        for (const rival of whole.includes(i) ? whole.filter((j) => j > i && differ(i, j)) : []) {
+        const first = i
+        for (const j of whole.includes(i) ? whole.filter((j) => j > first) : []) {
+          const narrower = isPreferred(j, i) ? yield* Effect.result(parsers[j](input, options)) : undefined
+          if (narrower === undefined || Result.isFailure(narrower)) continue
+          if (!(yield* kept.keepsMore(types[i], types[j], input))) [i, output] = [j, narrower.success]
+        }
+        for (const rival of whole.includes(i) ? whole.filter((j) => j >= first && j !== i && differ(i, j)) : []) {
           // If a plain object stands for the chosen class, it may stand for a rival's classes too.
           const fits = !isDecoding && i !== fitting && cases[i].isClass
             ? (yield* kept.parse(types[rival], input)) !== undefined
             : Result.isSuccess(yield* Effect.result(parsers[rival](input, options)))
           if (!fits) continue
           if (yield* kept.keepsMore(types[i], types[rival], input)) continue
-          if (mayRefuse && isCertain(i, rival)) return yield* refuse(bothFit(i, rival))
+          const isDecided = isPreferred(i, rival)
+          if (mayRefuse && !isDecided && isCertain(i, rival)) return yield* refuse(bothFit(i, rival))
           if (!isTrial(options)) doubts.warn(bothFit(i, rival))
-          break
+          if (!isDecided) break
         }
         const mayBeMisread = mayRefuse && format === "JSON" && !isInPlainObject(options)
         const earlier = mayBeMisread ? yield* earlierReaderOf(input, output, i, options) : undefined
