@@ -10,7 +10,9 @@ export const advice = {
   registerNothing: "change the codec, or register nothing (Codec.withoutSchema)",
   // Keep this after `registerNothing`, which begins with the same words: the command line replaces the texts in this order.
   changeCodec: "change the codec",
-  takeDefinition: "give the codec the topic's definition, or let it take that with the option register: false",
+  takeDefinition:
+    "give the codec the topic's definition; with a schema of its own, it can also take that itself if you " +
+    "set register: false and leave out the option definition",
   makeOptional: "check the name; a new field needs Schema.optionalKey, or a default in an Avro definition",
   dedicateConnection: "give the limited topic's producer dedicatedConnection: true",
   lowerBatchSize: "set batching.maxBytes well below that limit",

@@ -351,7 +351,9 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
         const noted = Codec.avro(Schema.Struct({ x: Int32, note: Schema.String }), { name: "Noted" })
         const reading = ["read warning 1 note", "read error 0 note"]
         assert.deepStrictEqual(yield* check(noted), [false, true, ...reading, "write warning  "])
-        assert.deepStrictEqual(yield* check(noted, { autoUpdate: false }), [false, false, ...reading, "write error 1 "])
+        // The definition is no version of the topic: its record has another name, and its fields another order.
+        const writing = Array.from({ length: 3 }, () => "write error 1 ")
+        assert.deepStrictEqual(yield* check(noted, { autoUpdate: false }), [false, false, ...reading, ...writing])
         assert.deepStrictEqual((yield* check(Codec.json(x(Int32)))).slice(0, 2), [false, false])
         assert.strictEqual(yield* countVersions(name), 2)
       })

@@ -119,6 +119,37 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
+      "without auto-update the refusal names the differences, and its advice works",
+      Effect.fnUntraced(function*(broker) {
+        const name = yield* topicUnder(broker, {})
+        const [id, note] = [{ name: "id", type: "int" }, { name: "note", type: ["null", "string"] }]
+        const theirs = { type: "record", name: "Order", namespace: "shop", fields: [id, note] }
+        yield* write(name, Codec.avro(theirs))
+        yield* changePolicy(broker, name, { autoUpdate: false })
+        const cases: ReadonlyArray<readonly [object, string]> = [
+          [
+            { fields: [id, { ...note, default: null }] },
+            "note: the topic has no default, the codec has the default null"
+          ],
+          [{ fields: [note, id] }, "the topic has the order id, note, the codec has the order note, id"],
+          [{ namespace: "other" }, "the topic has the record shop.Order, the codec has the record other.Order"],
+          [{ fields: [id, note, { name: "more", type: "int" }] }, "more: the topic lacks this field"]
+        ]
+        for (const [change, difference] of cases) {
+          for (const register of [true, false]) {
+            const { message } = yield* Effect.flip(produce(name, Codec.avro({ ...theirs, ...change }, { register })))
+            assert.include(message, difference)
+            assert.match(message, /give the codec the topic's definition.*leave out the option definition/)
+          }
+        }
+        const Order = Schema.Struct({ id: Int32, note: Schema.optionalKey(Schema.String) })
+        yield* write(name, Codec.avro(theirs), { id: 1, note: null })
+        yield* write(name, Codec.avro(Order, { definition: theirs }), { id: 2 })
+        yield* write(name, Codec.avro(Order, { register: false }), { id: 3 })
+      })
+    )
+
+    test(
       "a codec of another type is refused in one line that names both types",
       Effect.fnUntraced(function*() {
         const name = topicName()

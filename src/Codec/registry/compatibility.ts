@@ -12,6 +12,7 @@ import { splitSchema } from "../keyValue.ts"
 import { pathTo } from "../mismatch.ts"
 import { rootShapeOf } from "../protobuf/nativeSchema.ts"
 import { fromWire, type SchemaInfo } from "../schemaInfo.ts"
+import { exactDifferencesOf } from "./exactDifferences.ts"
 import { meansTheSame } from "./registration.ts"
 import { errorAt, type Finding, inPart, listOf, textOfFinding, warningAt } from "./topicRules.ts"
 
@@ -228,11 +229,12 @@ const adviceFor = (
   stored: SchemaInfo,
   own: SchemaInfo,
   differences: ReadonlyArray<Finding>,
-  isProducer: boolean,
+  { isProducer, needsEqual }: { readonly isProducer: boolean; readonly needsEqual: boolean },
   topic: string
 ): string => {
-  if (own.register === false) return "change the codec to a version that the topic has"
-  if (own.type === stored.type && ["AVRO", "JSON", "KEY_VALUE"].includes(own.type)) {
+  const hasDefinition = own.type === stored.type && ["AVRO", "JSON", "KEY_VALUE"].includes(own.type)
+  if (needsEqual) return hasDefinition ? advice.takeDefinition : "change the codec to a version that the topic has"
+  if (hasDefinition) {
     if (differences.length > 0 && differences.every(({ message }) => message.startsWith(newMember))) {
       return allowNewMember(topic)
     }
@@ -257,18 +259,25 @@ const judgeFor = (isProducer: boolean) => ({
     const [stored, given] = [fromWire(latest), fromWire(ownWire)]
     if (stored === undefined || given === undefined) return undefined
     const own = { ...given, register: ownWire.register }
+    // Neither such a codec nor such a topic adds a version, so a compatible schema doesn't do.
+    const needsEqual = own.register === false || refusal.includes("auto updating is disabled")
     let differences: ReadonlyArray<Finding>
     try {
-      differences = differencesOf(stored, own, isProducer ? ["backward", "forward"] : ["backward"])
+      differences = needsEqual
+        ? exactDifferencesOf(stored, own)
+        : differencesOf(stored, own, isProducer ? ["backward", "forward"] : ["backward"])
     } catch {
       return undefined
     }
     // The broker's error text contains both definitions in full, so it is shortened.
     const said = refusal.replace(/; change the codec$/, "")
+    const lead = needsEqual
+      ? `${said.replace(/\.$/, "")}. It differs from the latest version`
+      : "the schema doesn't fit the topic's"
     const reason = differences.length > 0 && own.type === stored.type
-      ? `the schema doesn't fit the topic's: ${listOf(differences)}`
+      ? `${lead}: ${listOf(differences)}`
       : said.replace(/^(.{40,}?)[{[]\s*".{200,}$/, "$1…")
-    return `${reason}; ${adviceFor(stored, own, differences, isProducer, topic)}`
+    return `${reason}; ${adviceFor(stored, own, differences, { isProducer, needsEqual }, topic)}`
   }
 })
 

@@ -5,6 +5,7 @@ import { Buffer } from "node:buffer"
 import type { Codec } from "../model.ts"
 import type { SchemaInfo } from "../schemaInfo.ts"
 import { differencesOf, type Direction, mistakenMembersOf } from "./compatibility.ts"
+import { exactDifferencesOf } from "./exactDifferences.ts"
 import { headerConflictOf, meanTheSame } from "./registration.ts"
 import {
   errorAt,
@@ -148,7 +149,7 @@ const registering = <A>(codec: Codec<A>, versions: ReadonlyArray<Version>, polic
   if (own.register === false || !autoUpdate) {
     const why = own.register === false ? "the codec registers none" : "the topic takes no new ones"
     const missing = errorAt("", `the codec's definition is no version of the topic, and ${why}`)
-    return [[latest, [missing, ...attempt(() => differencesOf(latest.schema, own, ["backward", "forward"]))]]]
+    return [[latest, [missing, ...attempt(() => exactDifferencesOf(latest.schema, own))]]]
   }
   const directions = (["backward", "forward"] as const)
     .filter((it) => compatibility.startsWith("FULL") || compatibility.startsWith(it.toUpperCase()))
