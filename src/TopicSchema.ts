@@ -8,9 +8,11 @@ import * as Effect from "effect/Effect"
 import { isWithheld } from "./Client/schemas/schemas.ts"
 import { fetchSchemas } from "./Client/schemas/storedSchemas.ts"
 import type { AvroDefinition, Codec, SchemaInfo } from "./Codec.ts"
+import { dataOfDefinition } from "./Codec/avro/givenDefinition.ts"
 import { parseType } from "./Codec/avro/type.ts"
+import { jsonTypeOf } from "./Codec/json/generic.ts"
 import { construct } from "./Codec/mismatch.ts"
-import { formatJson, isObject } from "./Codec/plainData.ts"
+import { isObject } from "./Codec/plainData.ts"
 import { checkVersions, type Finding, type Policy, type Report, type Version } from "./Codec/registry/topicCheck.ts"
 import { fromWire } from "./Codec/schemaInfo.ts"
 import { PulsarAdmin } from "./PulsarAdmin.ts"
@@ -126,19 +128,23 @@ export const check = <A, I = A>(
 /**
  * Runs {@link check} without a broker, against definitions such as the text of `.avsc` files, the oldest first. Each is
  * treated as a schema version of the same type as the codec's. Throws a `PulsarError` with an `InvalidConfigError` for a
- * broken definition.
+ * broken definition. Of a list of named types it takes the record with the codec's name, or that of the option `name`.
  *
  * @category checks
  */
 export const checkDefinitions = <A, I = A>(
   codec: Codec<A, I>,
   definitions: ReadonlyArray<AvroDefinition>,
-  policy: Policy = {}
+  { name, ...policy }: Policy & { readonly name?: string | undefined } = {}
 ): Report => {
   const type = codec.contentType === "application/json" ? "JSON" : "AVRO"
+  const own = codec.schemaInfo && jsonTypeOf(codec.schemaInfo.data)
   const all = definitions.map((definition, version) => {
-    const data = new TextEncoder().encode(typeof definition === "string" ? definition.trim() : formatJson(definition))
-    construct("TopicSchema.checkDefinitions", () => parseType(data))
+    const data = construct("TopicSchema.checkDefinitions", () => {
+      const data = dataOfDefinition(definition, name ?? (own?.kind === "record" ? own.fullName : undefined))
+      parseType(data)
+      return data
+    })
     return { version, schema: { type, name: "", data, properties: {} } satisfies SchemaInfo }
   })
   return checkVersions(codec, all, policy)

@@ -379,7 +379,12 @@ const tables = [
   table<Codec.StandardOptions>(
     "Codec.standard",
     (options) => Effect.sync(() => Codec.standard(Schema.toStandardSchemaV1(Schema.Struct({})), options)),
-    { maxDecodedSize: format.maxDecodedSize, register: flag, definition: [5, false, "{", { type: "string" }] }
+    {
+      maxDecodedSize: format.maxDecodedSize,
+      register: flag,
+      name: text,
+      definition: [5, false, "{", { type: "string" }]
+    }
   ),
   table<Codec.AvroOptions>("Codec.avro", (options) => Effect.sync(() => Codec.avro(Order, options)), {
     ...format,

@@ -40,7 +40,7 @@ export const checkEffectfulJson = checker("Codec.effectful", json)
 
 export const checkStandard = checker(
   "Codec.standard",
-  O.struct<StandardOptions>()({ ...limit, register: O.flag, definition: definition<StandardOptions>() })
+  O.struct<StandardOptions>()({ ...limit, register: O.flag, name: O.text, definition: definition<StandardOptions>() })
 )
 
 const avro = O.struct<AvroOptions>()({

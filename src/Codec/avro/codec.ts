@@ -37,6 +37,7 @@ import { withUnknownCase } from "../unions/unknownCase.ts"
 import { type BindOptions, bindType } from "./binding.ts"
 import { generateAvroReader } from "./generatedReader.ts"
 import { generateAvroWriter } from "./generatedWriter.ts"
+import { type AvroDefinition, dataOfDefinition } from "./givenDefinition.ts"
 import { warnOfIgnoredTypes } from "./ignoredTypes.ts"
 import { valueChecksOf } from "./javaClasses.ts"
 import { findingsOf, makeRead, makeReader, type MessageReader } from "./reader.ts"
@@ -47,19 +48,15 @@ import { unknownCaseInAvro } from "./unknownCase.ts"
 import { makeWriteOf, makeWriter } from "./writer.ts"
 
 /**
- * An Avro definition: the text of an `.avsc` file, or the parsed object.
- *
- * @category models
- */
-export type AvroDefinition = string | Readonly<Record<string, unknown>>
-
-/**
  * The options of `Codec.avro`.
  *
  * @category models
  */
 export interface AvroOptions extends FormatOptions {
-  /** The record's name. Default: the schema's identifier or class name, else `Record`. */
+  /**
+   * The record's name. Default: the schema's identifier or class name, else `Record`. If the definition is a list of named types, it
+   * chooses one of their records, and has no default.
+   */
   readonly name?: string | undefined
   /** The namespace of the records; for a Java class its package. Default none. */
   readonly namespace?: string | undefined
@@ -81,7 +78,7 @@ export interface AvroOptions extends FormatOptions {
    * undecodable.
    */
   readonly assumeOwnSchema?: boolean | undefined
-  /** Wraps each value in a record with one field of this name, because brokers refuse a top-level union. Default none. */
+  /** Wraps each value in a record with one field of this name, because brokers refuse a top-level union. A given definition must have that field. Default none. */
   readonly envelope?: string | undefined
 }
 
@@ -146,13 +143,18 @@ const avroFormat: Format = {
 /** The codec's own Avro definition. Undefined for a codec that uses the topic's. */
 const ownDefinition = (given: AvroDefinition | undefined, schema: AnySchema | undefined, options: AvroOptions) => {
   if (given === undefined && options.register === false) return undefined
-  const text = typeof given === "string"
-    ? given.trim()
-    : formatJson(given ?? definitionOf(schema!.ast, "AVRO", options))
-  const data = new TextEncoder().encode(text)
+  const { envelope, name } = options
+  const data = given === undefined
+    ? new TextEncoder().encode(formatJson(definitionOf(schema!.ast, "AVRO", options)))
+    : dataOfDefinition(given, name)
   const parsed = parseType(data)
   if (parsed.kind === "union") {
     mismatch(`brokers refuse a union at the top; put it into a record with the option envelope: "event"`)
+  }
+  if (envelope !== undefined && !(parsed.kind === "record" && parsed.fields.some((it) => it.name === envelope))) {
+    mismatch(
+      `the definition has no field ${envelope}, which the option envelope names; leave that option out, or add the field`
+    )
   }
   const info: SchemaInfo = { type: "AVRO", name: "", data, properties: javaProperties(options), ...registerOf(options) }
   return { info, parsed }

@@ -164,10 +164,14 @@ const checkUnique = (names: ReadonlyArray<string>, kind: string): void => {
   }
 }
 
-const lastPart = (name: unknown): string => String(name).slice(String(name).lastIndexOf(".") + 1)
+export const lastPart = (name: unknown): string => String(name).slice(String(name).lastIndexOf(".") + 1)
 const aliasesOf = ({ aliases = [] }: PlainObject) => checkList(aliases, "aliases").map(lastPart)
-const qualify = (name: string, namespace: string) =>
+export const qualify = (name: string, namespace: string) =>
   name.includes(".") || namespace === "" ? name : `${namespace}.${name}`
+
+/** The full name of a named type that is defined within the namespace `outer`. */
+export const fullNameOf = ({ name, namespace }: PlainObject, outer: string): string =>
+  qualify(String(name), typeof namespace === "string" ? namespace : outer)
 
 class Parser {
   private readonly defined = new Map<string, Type>()
@@ -226,7 +230,7 @@ class Parser {
 
   private define<const T extends object>(node: PlainObject, outer: string, body: T): T & Named {
     if (typeof node.name !== "string") return mismatch(`the ${node.type} has no name`)
-    const fullName = qualify(node.name, typeof node.namespace === "string" ? node.namespace : outer)
+    const fullName = fullNameOf(node, outer)
     if (this.defined.has(fullName)) mismatch(`the name ${fullName} is defined twice`)
     const type = { ...body, [source]: node, name: checkName(lastPart(fullName)), fullName, aliases: aliasesOf(node) }
     this.defined.set(fullName, type as unknown as Type)

@@ -9,9 +9,10 @@ import * as Schema from "effect/Schema"
 import type * as SchemaAST from "effect/SchemaAST"
 import type { Issue } from "effect/SchemaIssue"
 import { DecodeError, EncodeError } from "../../PulsarError.ts"
+import { type AvroDefinition, dataOfDefinition } from "../avro/givenDefinition.ts"
 import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
 import { meetingsOf } from "../avro/resolution.ts"
-import type { Type } from "../avro/type.ts"
+import { parseDefinition, type Type } from "../avro/type.ts"
 import { hasTimes } from "../avro/units.ts"
 import { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
@@ -38,7 +39,7 @@ import {
   tombstone
 } from "../mismatch.ts"
 import { type Checked, type FormatOptions } from "../options.ts"
-import { formatJson, utf8 } from "../plainData.ts"
+import { utf8 } from "../plainData.ts"
 import { encodeNeedsTopic, errorAt, type Finding, refusal, type Versions, withRules } from "../registry/topicRules.ts"
 import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { withExactCases } from "../unions/unionCases.ts"
@@ -61,7 +62,10 @@ import { type Level, type ValueCheck, valueCheckOf } from "./valueCheck.ts"
  * @category models
  */
 export interface JsonOptions extends FormatOptions {
-  /** The name of the record in the definition. Default: the schema's identifier or class name, else `Record`. */
+  /**
+   * The name of the record in the definition. Default: the schema's identifier or class name, else `Record`. If the definition is a list
+   * of named types, it chooses one of their records, and has no default.
+   */
   readonly name?: string | undefined
   /** The Avro namespace of the records in the definition. For a Java class it is the package. Default none. */
   readonly namespace?: string | undefined
@@ -69,7 +73,7 @@ export interface JsonOptions extends FormatOptions {
    * The Avro definition to register. Default: derived from the Effect Schema, or with `register: false` the topic's.
    * `false`: use no definition at all.
    */
-  readonly definition?: Readonly<Record<string, unknown>> | false | undefined
+  readonly definition?: AvroDefinition | false | undefined
   /**
    * Whether a `BigInt`, a `BigDecimal` and a `Date` are defined and written as Java's `long`, `BigDecimal` and times.
    * Otherwise they are text. Default `false`, and `true` with `register: false`.
@@ -122,11 +126,12 @@ const schemaInfoOf = (
   if (options.definition === false || (options.definition === undefined && options.register === false)) return undefined
   const definition = options.definition ?? derivedDefinition(schema, options, doubts, found)
   if (definition === undefined) return undefined
-  const { name } = definition as { readonly name?: unknown }
+  const data = dataOfDefinition(definition as AvroDefinition, options.name)
+  const { name } = parseDefinition(data) as { readonly name?: unknown }
   return {
     type: "JSON",
     name: typeof name === "string" ? name : "JSON",
-    data: new TextEncoder().encode(formatJson(definition)),
+    data,
     properties: {},
     ...registerOf(options)
   }

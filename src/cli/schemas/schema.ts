@@ -9,6 +9,7 @@ import * as FileSystem from "effect/FileSystem"
 import * as Option from "effect/Option"
 import { basename } from "node:path"
 import type { SchemaInfo } from "../../Codec.ts"
+import { dataOfDefinition } from "../../Codec/avro/givenDefinition.ts"
 import { parseType } from "../../Codec/avro/type.ts"
 import { jsonTypeOf } from "../../Codec/json/generic.ts"
 import { saysSeparated, splitSchema } from "../../Codec/keyValue.ts"
@@ -37,7 +38,9 @@ const choice = <A extends string>(name: string, description: string, ...words: R
 
 const flags = {
   source: Argument.String("topic").pipe(
-    Argument.withDescription("The topic, or a file with an Avro definition whose name ends in .avsc")
+    Argument.withDescription(
+      "The topic, or a file with an Avro definition whose name ends in .avsc, and FILE#NAME for a record of a list"
+    )
   ),
   typescript: Flags.toggle(
     "typescript",
@@ -69,7 +72,7 @@ const flags = {
 
 type Input = Command.Command.Config.Infer<typeof flags>
 
-const isFile = ({ source }: Input): boolean => /\.avsc$/i.test(source) && !source.includes("://")
+const isFile = ({ source }: Input): boolean => /\.avsc(#[^#/]+)?$/i.test(source) && !source.includes("://")
 
 const attempt = <A>(subject: string, run: () => A): Effect.Effect<A, Errors.Failure> =>
   Effect.try({ try: run, catch: (thrown) => Errors.failure(`${subject}: ${problemOf(thrown)}`) })
@@ -155,12 +158,16 @@ const showingOf = ({ json, only, strict }: Input) => ({
 })
 
 const ofFile = Effect.fnUntraced(function*(input: Input) {
-  const text = decodeText(yield* (yield* FileSystem.FileSystem).readFile(input.source)).trim()
-  const data = new TextEncoder().encode(text)
-  yield* attempt(`${input.source} is not an Avro definition`, () => parseType(data))
+  const [path, name] = input.source.split(/(?<=\.avsc)#(?=[^#/]+$)/i)
+  const text = decodeText(yield* (yield* FileSystem.FileSystem).readFile(path))
+  const data = yield* attempt(`${path} is not an Avro definition`, () => {
+    const data = dataOfDefinition(text, name, `${basename(path)}#NAME`)
+    parseType(data)
+    return data
+  })
   if (Option.isSome(input.check)) {
     const codec = yield* loadCodec(input.check.value)
-    return yield* showReport(TopicSchema.checkDefinitions(codec, [text]), showingOf(input))
+    return yield* showReport(TopicSchema.checkDefinitions(codec, [new TextDecoder().decode(data)]), showingOf(input))
   }
   const type = Option.contains(input.format, "json") ? "JSON" : "AVRO"
   yield* show(input, [{ version: 0, schema: { type, name: "", data, properties: {} } }])

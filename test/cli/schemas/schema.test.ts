@@ -93,6 +93,16 @@ describe("effect-pulsar schema", () => {
           }
         ]]
       )
+      writeFileSync(newer, JSON.stringify([recordOf({}, "Other"), order]))
+      assertFailure(
+        yield* run(["schema", newer, "--typescript"]),
+        1,
+        /a list of types.*newer.avsc#NAME.*Other, .*Order/
+      )
+      const ofList = String(yield* runOk(["schema", `${newer}#Order`, "--typescript"]))
+      assert.strictEqual(ofList, orderModule.replace("order.avsc", "newer.avsc#Order"))
+      writeFileSync(newer, JSON.stringify({ type: "AVRO", schema: JSON.stringify(order) }))
+      assertFailure(yield* run(["schema", newer]), 1, /the definition is its field schema/)
       writeFileSync(newer, "{}")
       assertFailure(yield* run(["schema", newer]), 1, /newer.avsc is not an Avro definition/)
       writeFileSync(newer, JSON.stringify(recordOf({ none: [] })))
