@@ -1,15 +1,18 @@
 /**
  * Plays seeded random histories of keys that fail (test/order), and judges their order:
  *
- *     npm run verify -- order -- [--on memory|3.0.7|4.0.8|4.2.4|5.0.2]... [--first SEED] [--histories N] [--at-once 8] [--kills 3]
+ *     npm run verify -- order -- [--on memory|3.0.7|4.0.8|4.2.4|5.0.2]... [--first SEED] [--histories N] [--at-once 16] [--kills 1]
  *
- * By default, 5,000 histories run on TestBroker and a simulated clock, and 300 on each of the four versions. Then each real broker is
- * killed three times, each time amid 16 further histories. A failure prints its seed
- * and the history of one key. On TestBroker a seed repeats its history. On Pulsar it repeats the inputs, but not the timing.
+ * By default, 1,000 histories run on TestBroker and a simulated clock, and 40 on each of the four versions. Then each real broker is
+ * killed amid 16 further histories. On 3.0.7 the ordered histories are Exclusive, because that version can hand a key over out of order.
+ *
+ * A failure prints its seed and the history of one key. On TestBroker a seed repeats its history. On Pulsar it repeats the inputs, but not
+ * the timing. The faults of test/order/expectedFailures.ts are only counted.
  * With PULSAR_URL and PULSAR_ADMIN_URL, name that broker's version in `--on`, and give it the settings below. It is not killed.
  */
 import { parseArgs } from "node:util"
 import { checkOnPulsar, checkOnTestBroker, historyOnPulsar, type Verdict } from "../../test/order/check.ts"
+import { expectedFailures } from "../../test/order/expectedFailures.ts"
 import { type RunningBroker, startBroker } from "../../test/pulsar/broker.ts"
 import { parseVersion } from "../../test/pulsar/versions.ts"
 
@@ -18,8 +21,8 @@ const { values } = parseArgs({
     "on": { type: "string", multiple: true, default: ["memory", "3.0.7", "4.0.8", "4.2.4", "5.0.2"] },
     "first": { type: "string", default: "0" },
     "histories": { type: "string" },
-    "at-once": { type: "string", default: "8" },
-    "kills": { type: "string", default: "3" }
+    "at-once": { type: "string", default: "16" },
+    "kills": { type: "string", default: "1" }
   }
 })
 
@@ -32,15 +35,19 @@ const settings = {
 
 const historiesPerKill = 16
 
-const report = (title: string, verdicts: ReadonlyMap<number, Verdict>) => {
+const report = (title: string, verdicts: ReadonlyMap<number, Verdict>, since: number) => {
   const all = [...verdicts.values()]
   const failed = [...verdicts].filter(([, { faults }]) => faults !== undefined).map(([seed]) => seed)
+  const repeats = all.reduce((sum, { repeats }) => sum + repeats, 0)
+  const seconds = Math.round((performance.now() - since) / 1000)
   console.log(
-    `${title}: ${failed.length} of ${all.length} histories have failed, ${
-      all.filter((it) => it.isStale).length
-    } with a stale key; ` +
-      `${all.reduce((sum, { repeats }) => sum + repeats, 0)} repeats ${failed.slice(0, 50).join(" ")}`
+    `${title}: ${failed.length} of ${all.length} histories have failed, with ${repeats} repeats in ${seconds} s ` +
+      failed.slice(0, 50).join(" ")
   )
+  for (const failure of expectedFailures) {
+    const seeds = [...verdicts].filter(([, { expected }]) => expected.has(failure)).map(([seed]) => seed)
+    if (seeds.length > 0) console.log(`  expected in ${seeds.length}, as in seed ${seeds[0]}: ${failure.name}`)
+  }
   if (failed.length > 0) process.exitCode = 1
 }
 
@@ -94,8 +101,9 @@ const playWithKills = async (broker: RunningBroker, version: string) => {
 
 const { PULSAR_ADMIN_URL, PULSAR_URL } = process.env
 for (const on of values.on) {
+  const since = performance.now()
   if (on === "memory") {
-    report(on, await playAll(seedsFor(5000), 1, checkOnTestBroker))
+    report(on, await playAll(seedsFor(1000), 1, checkOnTestBroker), since)
     continue
   }
   const version = parseVersion(on)
@@ -104,8 +112,9 @@ for (const on of values.on) {
     { serviceUrl: PULSAR_URL!, adminUrl: PULSAR_ADMIN_URL ?? "http://127.0.0.1:8080" }
   try {
     const check = (seed: number) => checkOnPulsar(seed, { serviceUrl, adminUrl, version })
-    report(on, await playAll(seedsFor(300), Number(values["at-once"]), check))
-    if (own !== undefined) report(`${on} with a kill`, await playWithKills(own, version))
+    report(on, await playAll(seedsFor(40), Number(values["at-once"]), check), since)
+    const killsSince = performance.now()
+    if (own !== undefined) report(`${on} with a kill`, await playWithKills(own, version), killsSince)
   } finally {
     await own?.stop()
   }

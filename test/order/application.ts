@@ -1,21 +1,24 @@
 /** The handlers, the codec and the store of a history, apart from the API that calls them. They write the record. */
-import { type Clock, Effect } from "effect"
+import { Effect } from "effect"
 import { ClaimCheck, ClaimCheckStore, Codec, PulsarError } from "../../src/index.ts"
 import type { Envelope } from "../../src/Message.ts"
-import { type History, isBlameless, largeBytes, type Send } from "./history.ts"
+import { asksForPause, isBlameless, isStuck, isThrottled, type Send } from "./draw/sends.ts"
+import { largeBytes, pooledBytes, spendsPayloads, timeLimitMillis } from "./draw/setUp.ts"
+import type { History } from "./history.ts"
 import type { Attempt, Moment, Outcome, Record } from "./record.ts"
 
-export const timeLimitMillis = 1000
+/** A handler that takes this long is worth a trouble's aim. */
+const slowMillis = 200
 
 /** The length of the pattern shares no factor with that of a chunk, so a chunk in the wrong place shows. */
-export const bytesOf = ({ isLarge, name }: Send): Buffer =>
-  Buffer.alloc(isLarge ? 2.5 * largeBytes : 20, name.padEnd(101, "."))
+export const bytesOf = ({ payloads }: History, { isLarge, name }: Send): Buffer =>
+  Buffer.alloc(!isLarge ? 20 : payloads === "pooled" ? pooledBytes : 2.5 * largeBytes, name.padEnd(101, "."))
 
 export const nameOf = ({ properties }: Envelope) => properties["name"]
 
 export type Application = ReturnType<typeof applicationOf>
 
-export const applicationOf = (history: History, record: Record, clock: Clock.Clock) => {
+export const applicationOf = (history: History, record: Record, moment: () => Moment) => {
   const sends = new Map(history.sends.map((send) => [send.name, send]))
   const dead = new Set<string>()
   const succeeded = new Set<Send>()
@@ -24,22 +27,31 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
   const culprits = new WeakMap<object, Attempt>()
   /** The pause that an error calls for, and the attempts of its call that are to get it. */
   const pauses = new WeakMap<object, { readonly pause: NonNullable<Attempt["pause"]>; readonly of: Array<Attempt> }>()
-  let tick = 0
+  /** The running calls that take long, each by its first attempt, with the time of its end. */
+  const slowCalls = new Map<Attempt, number>()
+  let onSlowCall: ((attempt: Attempt) => void) | undefined
   let activeAt = 0
   let isStoreDown = false
   let hasOutage = false
-  const now = (): Moment => ({ millis: activeAt = clock.currentTimeMillisUnsafe(), tick: tick++ })
+  let isCalm = false
+  const now = (): Moment => {
+    const at = moment()
+    activeAt = at.millis
+    return at
+  }
+
+  /** Whether another key has such a message that is still to be handled. */
+  const hasOpenBeside = ({ key }: Send, isAwaited: (other: Send) => boolean) =>
+    history.sends.some((it) => it.key !== key && isAwaited(it) && !succeeded.has(it) && !record.removals.has(it.name))
 
   const meetsFlaw = (send: Send) => {
-    if (send.flaw === "outlasts") {
-      const isOpen = (other: Send) => other.flaw !== "rejected" && !succeeded.has(other)
-      return history.sends.some((other) => other.key !== send.key && isOpen(other))
-    }
+    if (send.flaw === "outlasts") return hasOpenBeside(send, ({ flaw }) => flaw !== "rejected")
+    if (send.flaw === "straggles") return !isCalm
+    if (isStuck(send)) return moment().millis < (record.removals.get(send.name)?.from ?? Infinity) + history.stuckMillis
     if (send.flaw === undefined || (send.flaw === "relapses" && !succeeded.has(send))) return false
     met.set(send, (met.get(send) ?? 0) + 1)
     if (met.get(send)! <= send.times) return true
-    const isOpen = (other: Send) => isBlameless(other) && !succeeded.has(other)
-    return send.flaw === "criesOutage" && history.sends.some((other) => other.key !== send.key && isOpen(other))
+    return send.flaw === "criesOutage" && hasOpenBeside(send, isBlameless)
   }
 
   /** In an outage, a handler gets only as far as the check that refuses a hopeless message. */
@@ -47,20 +59,20 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
     send.flaw !== "undecodable" && (!hasOutage || send.times === Infinity) && meetsFlaw(send)
 
   const pauseFor = (flaw: Send["flaw"]): Attempt["pause"] => {
-    if (flaw === "throttled") return { retryAfter: history.waits!.retryAfter! }
+    if (isThrottled(flaw)) return { retryAfter: history.retryAfter }
     return flaw === "criesOutage" || (flaw === undefined && hasOutage) ? "outage" : undefined
   }
 
   /** Whether the answer `"nack"` applies although a message hasn't failed alone, because the call has spent its payload. */
-  const isNackedInGroup = ({ isLarge }: Send) =>
-    history.loop === "runBatches" && isLarge && (history.payloads === "streams" || history.payloads === "transfers")
+  const isNackedInGroup = ({ isLarge }: Send) => history.loop === "runBatches" && isLarge && spendsPayloads(history)
 
   const finish = (attempt: Attempt, outcome: Outcome) => {
     if (attempt.end !== undefined) return
     attempt.end = now()
+    slowCalls.delete(attempt)
     const isLate = history.timeLimit !== undefined && attempt.end.millis - attempt.start.millis > timeLimitMillis / 2
     attempt.outcome = isLate && outcome === "ok" ? "late" : isLate && outcome === "paused" ? "undone" : outcome
-    if (outcome === "ok") succeeded.add(attempt.send)
+    if (outcome === "ok" || attempt.hasAcked) succeeded.add(attempt.send)
   }
 
   /** Records the start of a call, and says what its handler is to do. */
@@ -83,28 +95,45 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
     }
     const error = fails || pause !== undefined ? new Error(flaw ?? "outage") : undefined
     if (error !== undefined && attempts.length === 1) culprits.set(error, attempts[0])
-    const getsPause = (send: Send) => culprit === undefined || send === culprit || !history.waits!.namesCulprit
+    const getsPause = (send: Send) => culprit === undefined || send === culprit || !history.namesCulprit
     if (pause !== undefined) pauses.set(error!, { pause, of: attempts.filter(({ send }) => getsPause(send)) })
     const outcomeOf = (send: Send): Outcome => {
       if (pause !== undefined) return getsPause(send) || !isNackedInGroup(send) ? "paused" : "undone"
       return isNacked(send) || (fails && send === culprit) ? "failed" : fails ? "undone" : "ok"
     }
+    const overruns = flaw === "overruns"
+    const millis = overruns ? 2.5 * timeLimitMillis : Math.max(...attempts.map(({ send }) => send.handlerMillis))
+    if (isAlive && millis >= slowMillis) {
+      slowCalls.set(attempts[0], start.millis + millis)
+      onSlowCall?.(attempts[0])
+    }
+    // An acknowledgement stays, however the handler ends. The id of a message in a batch is refused.
+    const acksFirst = history.acksFirst && flaw === undefined && error === undefined &&
+      attempts.some(({ send }) => send.isLarge) && messages.every(({ messageId }) => messageId.batchIndex < 0)
+    for (const attempt of attempts) attempt.hasAcked = acksFirst
+    // A call that overruns its `timeout` ignores the signal too. A nack after an interruption would no longer be the handler's.
+    const isUnstoppable = (history.ignoresInterruption && flaw !== "nacks") ||
+      (overruns && history.timeLimit === "timeout")
     return {
-      millis: flaw === "overruns" ? 2.5 * timeLimitMillis : Math.max(...attempts.map(({ send }) => send.handlerMillis)),
-      overruns: flaw === "overruns",
+      millis,
+      acks: acksFirst ? messages.map(({ messageId }) => messageId) : [],
       nacks: messages.filter((_, i) => isNacked(attempts[i].send)),
       error,
       dies: flaw === "dies",
+      /** Called before the handler's work. Returns whether that goes on after an interruption. */
+      beginWork: () => {
+        for (const attempt of attempts) attempt.isUnstoppable = isUnstoppable
+        return isUnstoppable
+      },
       check: (message: M, bytes: Uint8Array) => {
-        if (!bytesOf(sends.get(nameOf(message))!).equals(bytes)) {
-          record.faults.push(`${nameOf(message)} has wrong bytes`)
-        }
+        const attempt = attempts[messages.indexOf(message)]
+        if (attempt.end === undefined) attempt.hasWrongBytes = !bytesOf(history, attempt.send).equals(bytes)
         const isOwn = message.chunk !== undefined && bytes.byteLength === bytes.buffer.byteLength
         if (history.payloads === "transfers" && isOwn) (bytes.buffer as ArrayBuffer).transfer()
       },
       end: () => endAll(outcomeOf),
-      /** Does nothing after `end`. */
-      breakOff: () => endAll(() => "undone")
+      /** Does nothing after `end`, or to work that can't be stopped. */
+      breakOff: () => void (attempts[0].isUnstoppable || endAll(() => "undone"))
     }
   }
 
@@ -142,15 +171,27 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
 
   return {
     begin,
-    now,
-    onFailure: (history.onFailure ?? history.waits) && onFailure,
+    /** A history in which every failure is a nack leaves the option out. */
+    onFailure: history.onFailure !== undefined || history.outageMillis > 0 || history.sends.some(asksForPause)
+      ? onFailure
+      : undefined,
     codec: history.payloads === "claims"
       ? ClaimCheck.wrap(fussy, { store, threshold: largeBytes })
-      : history.payloads === "streams" || history.payloads === "transfers"
+      : spendsPayloads(history)
       ? Codec.bytes
       : fussy,
     /** When a handler or the codec last did something. */
     activeAt: () => activeAt,
+    /** The first attempt of the slow call that will end last, or else of the next one. */
+    slowCall: Effect.callback<Attempt>((resume) => {
+      const running = [...slowCalls].sort(([, a], [, b]) => a - b).at(-1)?.[0]
+      if (running !== undefined) return resume(Effect.succeed(running))
+      onSlowCall = (attempt) => {
+        onSlowCall = undefined
+        resume(Effect.delay(Effect.succeed(attempt), slowMillis / 4))
+      }
+    }),
+    onLastTrouble: () => void (isCalm = true),
     setStoreDown: (isDown: boolean) => void (isStoreDown = isDown),
     setOutage: (isOn: boolean) => void (hasOutage = isOn),
     kill: (worker: string) => {

@@ -2,93 +2,9 @@
  * Each exception of the judge has a history that it allows, and a close one that must fail. Random histories of a correct client
  * can't show that an exception is too wide.
  */
-import { assert, describe, it } from "@effect/vitest"
-import { type History, historyOf, type Send, type Trouble } from "./history.ts"
-import { faultsOf } from "./judge.ts"
-import { type Attempt, type Outcome, Record } from "./record.ts"
+import { assert, it } from "@effect/vitest"
+import { call, exception, failed, kindsOf } from "./story.ts"
 
-/** A call of a handler, with the places of its messages. By default it is on `w0`, takes 10 ms, and succeeds. */
-interface Call {
-  readonly at: number
-  readonly places: ReadonlyArray<number>
-  readonly to?: number
-  readonly worker?: string
-  readonly outcome?: Outcome
-  readonly count?: number
-  readonly pause?: Attempt["pause"]
-}
-
-interface Story extends Partial<History> {
-  readonly calls: ReadonlyArray<Call>
-  readonly happenings?: ReadonlyArray<readonly [Trouble["kind"], number]>
-  /** The times of the only worker's seeks. */
-  readonly seeks?: ReadonlyArray<number>
-  /** The time at which `a0` has become a dead letter. */
-  readonly letterAt?: number | undefined
-  /** Whether `a2` is a dead letter in the end. */
-  readonly isLastLetter?: boolean
-  /** The flaw of `a0`. */
-  readonly flaw?: Send["flaw"]
-  readonly output?: ReadonlyArray<number>
-}
-
-const noticeMillis = 500
-
-const plain: History = {
-  ...historyOf(0, { isReal: false, joinersWait: false }, {}),
-  type: "exclusive",
-  loop: "run",
-  payloads: "small",
-  batchIndexAck: false,
-  maxRedeliverCount: undefined,
-  retries: undefined,
-  timeLimit: undefined
-}
-
-/** The kinds of the faults, such as `overtaking`. */
-const kindsOf = (
-  { calls, flaw, happenings = [], isLastLetter, letterAt, output = [], seeks = [], ...options }: Story
-) => {
-  const sends = [0, 1, 2].map((place): Send => (
-    {
-      name: `a${place}`,
-      key: "a",
-      place,
-      isLarge: false,
-      handlerMillis: 0,
-      flaw: place === 0 ? flaw : undefined,
-      times: 0
-    }
-  ))
-  const moment = (millis: number) => ({ millis, tick: millis })
-  const record = new Record()
-  for (const { at, count = 0, outcome = "ok", pause, places, to = at + 10, worker = "w0" } of calls) {
-    const call = { worker, redeliveryCount: count, start: moment(at), end: moment(to), outcome, ...pause && { pause } }
-    record.attempts.push(...places.map((place) => ({ ...call, send: sends[place] })))
-  }
-  for (const [kind, at] of [...happenings, ...seeks.map((at) => ["seek", at] as const)]) {
-    record.happenings.push({ kind, target: "w0", from: at, to: at })
-  }
-  record.seeks.push(...seeks.map(moment))
-  if (letterAt !== undefined) record.letters.set("a0", letterAt)
-  if (isLastLetter) record.letters.set("a2", Infinity)
-  record.output.push(...output.map((place) => sends[place].name))
-  return faultsOf({ ...plain, ...options, sends }, record, noticeMillis).map(({ text }) => text.split(":")[0])
-}
-
-/** The story has no fault of this kind, and each of the changes gives it one. */
-const exception = (title: string, kind: string, story: Story, changes: { readonly [title: string]: Partial<Story> }) =>
-  describe(title, () => {
-    it("is allowed", () => assert.notInclude(kindsOf(story), kind))
-    for (const [how, change] of Object.entries(changes)) {
-      it(`is refused ${how}`, () => assert.include(kindsOf({ ...story, ...change }), kind))
-    }
-  })
-
-const call = (at: number, places: number | ReadonlyArray<number>, rest?: Partial<Call>): Call => (
-  { at, places: [places].flat(), ...rest }
-)
-const failed = (at: number, place: number, rest?: Partial<Call>) => call(at, place, { outcome: "failed", ...rest })
 const inOrder = [call(0, 0), call(20, 1), call(40, 2)]
 const onPeer = { worker: "w1" }
 
@@ -158,41 +74,78 @@ exception("a start before the rest of a batch in conflict", "overtaking", {
 exception(
   "a repeat that leaves out a message",
   "overtaking",
-  { calls: [...inOrder, call(1000, 0), call(1020, 2)], happenings: [["cut", 100]] },
+  { durable: false, calls: [...inOrder, call(1000, 0), call(1020, 2)], happenings: [["cut", 100]] },
   { "whose repeat has just failed": { calls: [...inOrder, failed(1000, 0), call(1020, 2)] } }
+)
+
+exception("a start after a removed message", "overtaking", {
+  calls: [failed(0, 0), call(20, 1)],
+  happenings: [["skip", 15]],
+  removed: [0]
+}, {
+  "before the removal": { happenings: [["skip", 25]] },
+  "if another message was removed": { removed: [2] }
+})
+
+exception(
+  "a start after a killed handler that has acknowledged",
+  "overtaking",
+  { calls: [call(0, 0, { outcome: "undone", hasAcked: true }), call(20, 1)] },
+  { "without the acknowledgement": { calls: [call(0, 0, { outcome: "undone" }), call(20, 1)] } }
+)
+
+exception(
+  "any order without an ordering",
+  "overtaking",
+  { ordering: "none", calls: [call(0, 1), call(20, 0)] },
+  { "with one": { ordering: undefined } }
 )
 
 // ---- repeats ---------------------------------------------------------------------------------------------------
 
 const repeated = [call(1000, 0), call(1020, 1), call(1040, 0)]
 
-for (const kind of ["leave", "kill", "cut", "unload", "crash", "seek"] as const) {
-  exception(`a repeat after the trouble "${kind}"`, "repeat", {
+for (const kind of ["leave", "kill", "cut", "redeliver", "takeover"] as const) {
+  exception(`a repeat after its worker's ${kind}`, "repeat", {
     type: "failover",
     calls: repeated,
-    happenings: [[kind, 600]]
+    happenings: [[kind, 1030]]
   }, {
-    "long after it": { happenings: [[kind, 400]] },
-    "before it": { happenings: [[kind, 1050]] }
+    "after another worker's": { happenings: [[kind, 1030, "w1"]] },
+    "if that came before the success": { happenings: [[kind, 1015]] },
+    "long before it": { happenings: [[kind, 1200]] }
   })
 }
 
-exception("a repeat after the backoff of an Exclusive consumer", "repeat", {
-  type: "exclusive",
+for (const kind of ["unload", "crash", "seek"] as const) {
+  exception(
+    `a repeat after a ${kind}`,
+    "repeat",
+    { type: "failover", calls: repeated, happenings: [[kind, 1030]] },
+    {
+      "long after it": { happenings: [[kind, 900]] },
+      "long before it": { happenings: [[kind, 1200]] },
+      "after the unload of another partition": { happenings: [["unload", 1030, "q"]] }
+    }
+  )
+}
+
+exception("a repeat when a consumer that doesn't start over returns from a crash", "repeat", {
+  durable: false,
   calls: repeated,
-  happenings: [["cut", 0]]
+  happenings: [["crash", 0]],
+  arrivals: [-1, 1035]
 }, {
-  "long after it": { happenings: [["cut", -3000]] },
-  "on Failover": { type: "failover" },
-  "on a non-durable subscription": { durable: false }
+  "long after its return": { arrivals: [-1, 500] },
+  "on a durable subscription": { durable: true }
 })
 
 exception(
-  "a repeat after a join",
+  "a repeat after a takeover",
   "repeat",
-  { type: "failover", calls: repeated, happenings: [["join", 1030]] },
+  { type: "failover", calls: repeated, happenings: [["takeover", 1030]] },
   {
-    "on Key_Shared": { type: "keyShared" },
+    "after a join alone": { happenings: [["join", 1030]] },
     "after a stop": { happenings: [["stop", 1030]] },
     "after a pause": { happenings: [["pause", 1030]] }
   }
@@ -233,14 +186,9 @@ exception(
   { "on a non-durable subscription": { durable: false } }
 )
 
-// ---- the last value --------------------------------------------------------------------------------------------
+// ---- the newest message ----------------------------------------------------------------------------------------
 
 const goneBack = [...inOrder, call(1000, 1)]
-/** A peer handles two messages while the first still runs here. */
-const overtaken = (
-  at: number,
-  to: number
-) => [call(at, 0, { to }), call(at + 100, 0, onPeer), call(at + 120, 1, onPeer)]
 
 exception(
   "a repeat that goes on to the newest message",
@@ -253,6 +201,13 @@ exception(
 )
 
 exception(
+  "a repeat of all later messages",
+  "gap",
+  { calls: [...inOrder, call(1000, 0), call(1020, 1), call(1040, 2)] },
+  { "if it leaves one out": { calls: [...inOrder, call(1000, 0), call(1040, 2)] } }
+)
+
+exception(
   "an older last value without the promise",
   "stale",
   { calls: goneBack, durable: false },
@@ -261,10 +216,10 @@ exception(
 
 exception("an older last value before a dead letter", "stale", {
   calls: [...goneBack, failed(1020, 2)],
-  isLastLetter: true
+  lastLetterAt: 1040
 }, {
-  "without the letter": { isLastLetter: false },
-  "if the failure came before": { calls: [...inOrder, failed(500, 2), call(1000, 1)] }
+  "without the letter": { lastLetterAt: undefined },
+  "if the message has succeeded since its letter": { lastLetterAt: 30 }
 })
 
 exception("an older last value before a dropped repeat", "stale", {
@@ -273,31 +228,135 @@ exception("an older last value before a dropped repeat", "stale", {
   "if the repeat was only interrupted": { calls: [...goneBack, call(1020, 2, { outcome: "undone" })] }
 })
 
-exception(
-  "an older last value of a handler that ignores its signal",
-  "stale",
-  { timeLimit: "timeout", calls: overtaken(0, 2500) },
-  { "if it honours the signal": { timeLimit: "ackTimeout" }, "within its time limit": { calls: overtaken(0, 900) } }
-)
-
-exception(
-  "an older last value of a handler that outlasts its consumer's seek",
-  "stale",
-  { calls: overtaken(0, 900), happenings: [["seek", 50]] },
-  { "after the handler's end": { happenings: [["seek", 950]] }, "at a cut": { happenings: [["cut", 50]] } }
-)
-
-const interrupted = call(0, 0, { outcome: "undone" })
-
-exception("an older last value after two cuts during one message", "stale", {
-  calls: [interrupted, ...overtaken(2000, 2900)],
-  happenings: [["cut", 10], ["cut", 2050]]
+exception("an older last value before a removed message", "stale", {
+  calls: goneBack,
+  happenings: [["expiry", 1005]],
+  removed: [0, 1, 2]
 }, {
-  "after only the first": { happenings: [["cut", 10]] },
-  "after only the second": { happenings: [["cut", 2050]] },
-  "if the second is a takeover": { happenings: [["cut", 10], ["join", 2050]] },
-  "if the first has met another worker": { calls: [{ ...interrupted, worker: "w2" }, ...overtaken(2000, 2900)] }
+  "if that message is left": { removed: [0, 1] }
 })
+
+exception("an older last value after a takeover that an acknowledgement has crossed", "stale", {
+  type: "failover",
+  calls: [...inOrder, call(1000, 1, onPeer)],
+  happenings: [["takeover", 60], ["kill", 1015, "w1"]]
+}, {
+  "if the peer keeps its messages": { happenings: [["takeover", 60]] },
+  "if the handler has ended after the takeover": { happenings: [["takeover", 45], ["kill", 1015, "w1"]] },
+  "after a cut": { happenings: [["cut", 60], ["kill", 1015, "w1"]] }
+})
+
+exception("an older last value after a seek that a replaced consumer has missed", "stale", {
+  type: "failover",
+  calls: [...inOrder, call(1000, 1, onPeer)],
+  happenings: [["seek", 30, "w1"]],
+  missesSeek: true
+}, {
+  "if the seek has closed that consumer": { missesSeek: false },
+  "on Key_Shared": { type: "keyShared" }
+})
+
+const besideLate = (isUnstoppable: boolean) => [
+  call(0, [0, 1, 2], { to: 2500, outcome: "late" }),
+  call(2000, [0, 1], { to: 4000, outcome: "late", isUnstoppable })
+]
+
+exception("an older last value of a needless retry that can't be stopped", "stale", {
+  timeLimit: "ackTimeout",
+  calls: besideLate(true)
+}, {
+  "if it can be": { calls: besideLate(false) },
+  "without an ack timeout": { timeLimit: "timeout" }
+})
+
+/** The first loss interrupts `a2`, and the second one meets its next attempt. */
+const sparedLast = [call(0, 2, { to: 15, outcome: "undone" }), call(500, 1), call(520, 2, { to: 900 }), call(1000, 0)]
+
+exception("an older last value after a spared handler and the rest of its batch", "stale", {
+  calls: sparedLast,
+  happenings: [["cut", 10], ["cut", 600]],
+  isBatch: true
+}, {
+  "for a message of another entry": { isBatch: false },
+  "after only the second loss": { happenings: [["cut", 600]] }
+})
+
+// ---- a key on two workers --------------------------------------------------------------------------------------
+
+/** A peer handles two messages while the first still runs here. */
+const overtaken = (at: number, to: number, rest?: Parameters<typeof call>[2]) => [
+  call(at, 0, { to, ...rest }),
+  call(at + 100, 0, onPeer),
+  call(at + 120, 1, onPeer)
+]
+
+const interrupted = call(0, 0, { to: 15, outcome: "undone" })
+
+for (const kind of ["overlap", "stale"]) {
+  exception(`the ${kind} of a worker that hasn't noticed its loss`, kind, {
+    type: "failover",
+    calls: overtaken(0, 150),
+    happenings: [["cut", 140]]
+  }, {
+    "without a loss": { happenings: [] },
+    "after the peer's loss": { happenings: [["cut", 140, "w2"]] },
+    "if it goes on after the news": { calls: overtaken(0, 900) }
+  })
+
+  exception(`the ${kind} of work that can't be stopped`, kind, {
+    type: "failover",
+    calls: overtaken(0, 900, { isUnstoppable: true }),
+    happenings: [["cut", 50]]
+  }, {
+    "without a loss": { happenings: [] },
+    "on its own worker": { calls: overtaken(0, 900, { isUnstoppable: true }).map((it) => ({ ...it, worker: "w0" })) }
+  })
+
+  exception(`the ${kind} of a handler that has acknowledged`, kind, {
+    type: "keyShared",
+    calls: overtaken(0, 900, { hasAcked: true })
+  }, {
+    "without the acknowledgement": { calls: overtaken(0, 900) },
+    "on Failover without a loss": { type: "failover" }
+  })
+
+  exception(`the ${kind} of a handler whose message has expired`, kind, {
+    type: "keyShared",
+    calls: [call(0, 0, { to: 900 }), call(120, 1, onPeer)],
+    happenings: [["expiry", 50]],
+    removed: [0]
+  }, {
+    "on Failover": { type: "failover" },
+    "before the expiry": { happenings: [["expiry", 800]] }
+  })
+
+  exception(`the ${kind} of a handler that outlasts its consumer's seek`, kind, {
+    type: "failover",
+    calls: overtaken(0, 900),
+    happenings: [["seek", 50]]
+  }, {
+    "after the handler's end": { happenings: [["seek", 950]] },
+    "at a peer's seek": { happenings: [["seek", 50, "w1"]] },
+    "at a cut": { happenings: [["cut", 50]] }
+  })
+
+  exception(`the ${kind} of a handler that is spared at a second loss`, kind, {
+    type: "failover",
+    calls: [interrupted, ...overtaken(2000, 2900)],
+    happenings: [["cut", 10], ["cut", 2050]]
+  }, {
+    "after only the first": { happenings: [["cut", 10]] },
+    "after only the second": { happenings: [["cut", 2050]] },
+    "if the second is a takeover": { happenings: [["cut", 10], ["takeover", 2050]] },
+    "if a takeover follows": { happenings: [["cut", 10], ["cut", 2050], ["takeover", 2200]] },
+    "if the first has met another worker": { calls: [{ ...interrupted, worker: "w2" }, ...overtaken(2000, 2900)] },
+    "if another attempt lies between": { calls: [interrupted, failed(1000, 0), ...overtaken(2000, 2900)] },
+    "if the spared message is another one of the key": {
+      calls: [call(0, 1, { to: 15, outcome: "undone" }), ...overtaken(2000, 2900)]
+    },
+    "if one crash stands for both": { calls: [interrupted, ...overtaken(20, 900)], happenings: [["crash", 10]] }
+  })
+}
 
 // ---- seeks -----------------------------------------------------------------------------------------------------
 
@@ -320,14 +379,18 @@ exception(
 
 // ---- overlaps --------------------------------------------------------------------------------------------------
 
-exception("a key on two workers", "overlap", {
-  type: "failover",
-  calls: [call(0, 0, { to: 100 }), call(20, 0, onPeer)],
-  happenings: [["cut", 10]]
-}, {
-  "without a rewind": { happenings: [] },
-  "on one worker": { calls: [call(0, 0, { to: 100 }), call(20, 0)] }
-})
+for (const without of [{ durable: false }, { loop: "runTransactions" }] as const) {
+  exception(`a key on two workers with ${JSON.stringify(without)}`, "overlap", {
+    ...without,
+    type: "failover",
+    calls: overtaken(0, 900),
+    happenings: [["cut", 10]]
+  }, {
+    "without a rewind": { happenings: [] },
+    "in a durable run": { durable: true, loop: "run" },
+    "on one worker": { calls: [call(0, 0, { to: 100 }), call(20, 0)] }
+  })
+}
 
 exception("a call beside a peer's copy", "overlap", {
   type: "keyShared",
@@ -424,16 +487,23 @@ exception(
   { "for another failure": { flaw: "fails" } }
 )
 
-for (const unseen of [{ payloads: "claims" }, { loop: "runTransactions" }] as const) {
-  exception(`a dead letter after unseen attempts of ${Object.values(unseen)}`, "letter", {
-    ...lettered,
-    ...unseen,
-    calls: failures(1)
-  }, {
-    "without a failure of its own": { calls: [call(0, 0, { outcome: "undone" })] },
-    "where the handler sees all": { payloads: "small", loop: "run" }
-  })
-}
+exception("a dead letter after the unseen attempts of a transaction", "letter", {
+  ...lettered,
+  loop: "runTransactions",
+  calls: failures(1)
+}, {
+  "without a failure of its own": { calls: [call(0, 0, { outcome: "undone" })] },
+  "where the handler sees all": { loop: "run" }
+})
+
+exception("a dead letter after calls of redeliverUnacknowledged", "letter", {
+  ...lettered,
+  calls: [call(0, 0, { to: 100 })],
+  happenings: [["redeliver", 10], ["redeliver", 20], ["redeliver", 30]]
+}, {
+  "after too few": { happenings: [["redeliver", 10], ["redeliver", 20]] },
+  "if none has met its handler": { calls: [call(0, 0, { to: 5 })] }
+})
 
 const brokenOff = (places: ReadonlyArray<number>, millis: number) =>
   [0, 1200, 2400].map((at) => call(at, places, { to: at + millis, outcome: "undone" }))
@@ -485,16 +555,15 @@ exception(
   }
 )
 
-for (const kind of ["cut", "storeDown"] as const) {
-  exception(`a higher count after a pause and a ${kind}`, "attempt", {
-    calls: [inOutage, call(3000, 0, { count: 1 })],
-    happenings: [[kind, 100]]
-  }, {
-    "after the pause alone": { happenings: [] },
-    "after a stop": { happenings: [["stop", 100]] },
-    "if that came later": { happenings: [[kind, 4000]] }
-  })
-}
+exception("a higher count after a pause and a cut", "attempt", {
+  calls: [inOutage, call(3000, 0, { count: 1 })],
+  happenings: [["cut", 100]]
+}, {
+  "after the pause alone": { happenings: [] },
+  "after a stop": { happenings: [["stop", 100]] },
+  "after an outage of the claim store": { happenings: [["storeDown", 100]] },
+  "if the cut came later": { happenings: [["cut", 4000]] }
+})
 
 exception(
   "a call at the end of retryAfter",
@@ -511,7 +580,7 @@ for (const kind of ["cut", "stop"] as const) {
     {
       "after a pause of the consumer": { happenings: [["pause", 100]] },
       "in an outage": { happenings: [["outage", 100]] },
-      "if that came later": { happenings: [[kind, 600]] }
+      "if that came later": { happenings: [[kind, 700]] }
     }
   )
 }
@@ -532,6 +601,60 @@ exception(
   { calls: [inOutage, call(40_000, 0)] },
   {
     "for longer": { calls: [inOutage, call(41_000, 0)] },
-    "after a success has ended the outage": { calls: [inOutage, call(1000, 1), call(40_000, 0)] }
+    "after a paused message has succeeded": {
+      calls: [inOutage, { ...inOutage, at: 20, places: [1] }, call(1000, 1), call(40_000, 0)]
+    }
   }
+)
+
+// ---- starvation, removals and bytes ----------------------------------------------------------------------------
+
+const retries = (count: number) =>
+  Array.from({ length: count + 1 }, (_, i) => call(100 * i, 0, { to: 100 * i + 99, outcome: "paused" }))
+
+exception(
+  "a good message's wait for two retries",
+  "starvation",
+  { ordering: "none", flaw: "throttled", calls: [...retries(2), call(300, 1)] },
+  {
+    "for three": { calls: [...retries(3), call(400, 1)] },
+    "on an idle worker": { calls: [...retries(2), call(900, 1)] }
+  }
+)
+
+exception("a good message's wait for its key", "starvation", {
+  flaw: "throttled",
+  calls: [...retries(5), call(2000, 0), call(2020, 1)]
+}, {
+  "without an ordering": { ordering: "none" },
+  "after the key is free": { calls: [...retries(5), call(2000, 0), call(3000, 1)] }
+})
+
+exception("a good message's wait in a paused consumer", "starvation", {
+  calls: [call(2000, 0)],
+  happenings: [["pause", 1900]]
+}, {
+  "in another one": { happenings: [["pause", 1900, "w1"]] }
+})
+
+exception("an attempt within a minute of its message's removal", "removed", {
+  calls: [failed(0, 0), failed(60_000, 0)],
+  happenings: [["skip", 100]],
+  removed: [0]
+}, {
+  "after that": { calls: [failed(0, 0), failed(62_000, 0)] }
+})
+
+exception(
+  "a removed message that is never handled",
+  "loss",
+  { calls: inOrder.slice(1), happenings: [["skip", 5]], removed: [0] },
+  { "if it is not removed": { removed: [] } }
+)
+
+exception(
+  "a message's own bytes",
+  "bytes",
+  { calls: inOrder },
+  { "if they are another's": { calls: [call(0, 0, { hasWrongBytes: true })] } }
 )

@@ -5,24 +5,38 @@ import type { Transport } from "../../src/Transport.ts"
 
 const lost = new Socket.SocketError({ reason: new Socket.SocketCloseError({ code: 1006 }) })
 
-export const linkTo = (serviceUrl: string, direct: Transport["Service"], latency: number) => {
+/** Hears what a client writes to one connection, and what it reads, at the moment when it does. */
+export interface Tap {
+  readonly onWritten: (bytes: Uint8Array) => void
+  readonly onRead: (bytes: Uint8Array) => void
+  readonly onLost: () => void
+}
+
+export const linkTo = (serviceUrl: string, direct: Transport["Service"], latency: number, makeTap?: () => Tap) => {
   const { hostname: host, port } = new URL(serviceUrl)
   let end = Deferred.makeUnsafe<never, Socket.SocketError>()
   const travel = latency === 0 ? Effect.void : Effect.sleep(latency)
 
   const wrap = (socket: Socket.Socket) => {
     const ownEnd = end
+    const tap = makeTap?.()
     const untilCut = <A>(step: Effect.Effect<A, Socket.SocketError>) =>
       Effect.suspend(() =>
         Deferred.isDoneUnsafe(ownEnd) ? Effect.fail(lost) : Effect.raceFirst(step, Deferred.await(ownEnd))
-      )
+      ).pipe(Effect.tapError(() => Effect.sync(() => tap?.onLost())))
+    const tell = (hear: Tap["onRead"] | undefined, chunks: ReadonlyArray<unknown>) =>
+      Effect.sync(() => chunks.forEach((chunk) => chunk instanceof Uint8Array && hear?.(chunk)))
+    const read = ({ pull }: Socket.Reader) =>
+      Effect.tap(untilCut(Effect.tap(pull, travel)), (chunks) => tell(tap?.onRead, chunks))
+    const write = (chunks: ReadonlyArray<unknown>, step: Effect.Effect<void, Socket.SocketError>) =>
+      untilCut(tell(tap?.onWritten, chunks).pipe(Effect.andThen(travel), Effect.andThen(step)))
     return Socket.make({
       reader: Effect.andThen(untilCut(Effect.void), socket.reader).pipe(
-        Effect.map((reader) => ({ ...reader, pull: untilCut(Effect.tap(reader.pull, travel)) }))
+        Effect.map((reader) => ({ ...reader, pull: read(reader) }))
       ),
       writer: Effect.map(socket.writer, (writer) => ({
-        write: (chunk) => untilCut(Effect.andThen(travel, writer.write(chunk))),
-        writeAll: (chunks) => untilCut(Effect.andThen(travel, writer.writeAll(chunks)))
+        write: (chunk) => write([chunk], writer.write(chunk)),
+        writeAll: (chunks) => write(chunks, writer.writeAll(chunks))
       }))
     })
   }

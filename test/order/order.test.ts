@@ -1,22 +1,31 @@
-/** A key keeps its order through failures, with default options. `npm run verify -- order` plays more histories, also on Pulsar. */
+/** A key keeps its order through failures, with default options. `scripts/soak/order.ts` plays more histories, also on Pulsar. */
 import { assert, it } from "@effect/vitest"
 import { checkOnTestBroker } from "./check.ts"
-import { type Variant, variantOf } from "./history.ts"
+import { expectedFailures } from "./expectedFailures.ts"
 
-/** In these, a Failover peer comes and goes within the broker's delay, so the active consumer gets its messages twice. */
-const rewound = [2042, 2605]
-
-const check = (seed: number, variant?: Variant) =>
-  it(`history ${seed}`, async () => {
-    const { faults } = await checkOnTestBroker(seed, variant)
-    if (faults !== undefined) assert.fail(faults)
-  })
-
-for (let seed = 0; seed < 30; seed++) check(seed)
-/** In these, a key ends on an older message unless its consumer starts over, and its acknowledgements wait. */
-for (const seed of [56, 66, 221, 227, 278, 383, 425, 502, 507, 515, 2511, 3622]) {
-  check(seed, { ...variantOf(seed), waits: undefined })
+const check = async (seed: number) => {
+  const verdict = await checkOnTestBroker(seed)
+  if (verdict.faults !== undefined) assert.fail(verdict.faults)
+  return verdict
 }
-/** In three of these a group pauses a message while its loop drains. In 895 a late call settles a part of a retried group. */
-for (const seed of [626, 895, 1459, 1469]) check(seed)
-for (const seed of rewound) check(seed, {})
+
+/** Without withdrawals, or without waiting acknowledgements, several of these fail. */
+for (let seed = 0; seed < 30; seed++) it(`history ${seed}`, () => check(seed))
+
+/** Each of these fails without the mend of a fault that few histories meet. A change of the draw must find such seeds anew. */
+const pinned = {
+  424: "a Failover peer comes and goes within the broker's delay, so the active consumer gets its messages twice",
+  1326: "a late call settles a part of a retried group",
+  1383: "a group pauses a message while its loop drains"
+}
+for (const [seed, title] of Object.entries(pinned)) it(`history ${seed}: ${title}`, () => check(Number(seed)))
+
+for (const failure of expectedFailures) {
+  it(`history ${failure.seed} fails as expected: ${failure.name}`, async () => {
+    const { expected } = await check(failure.seed)
+    assert.isTrue(
+      expected.has(failure),
+      "The fault no longer appears. If it is mended, delete its entry in expectedFailures.ts"
+    )
+  })
+}

@@ -1,10 +1,18 @@
-/** What an application can see of a history. */
-import type { Send, Trouble } from "./history.ts"
+/** What an application can see of a history, and what the broker has told its workers. All times are those of the monotonic clock. */
+import type { Clock } from "effect"
+import type { MessageId } from "../../src/MessageId.ts"
+import type { Send } from "./draw/sends.ts"
+import type { Trouble } from "./draw/troubles.ts"
 
 /** A time, and a count that orders the events of one millisecond. */
 export interface Moment {
   readonly millis: number
   readonly tick: number
+}
+
+export const momentsOf = (clock: Clock.Clock): () => Moment => {
+  let tick = 0
+  return () => ({ millis: Number(clock.monotonicTimeNanosUnsafe() / 1_000_000n), tick: tick++ })
 }
 
 /**
@@ -22,31 +30,69 @@ export interface Attempt {
   readonly worker: string
   readonly redeliveryCount: number
   readonly start: Moment
+  /** The end of the handler's work, which may outlast the handler. */
   end?: Moment
   outcome?: Outcome
   /** The pause that `onFailure` has chosen for this message. */
   pause?: "outage" | { readonly retryAfter: number }
+  /** Whether the handler has acknowledged the message by its id before its work. */
+  hasAcked?: boolean
+  /** Whether the handler has begun work that an interruption can't stop. */
+  isUnstoppable?: boolean
+  hasWrongBytes?: boolean
 }
 
 export interface Happening {
   readonly kind: Trouble["kind"]
+  /** A worker's name, or that of a part. */
   readonly target: string
   readonly from: number
   to: number
 }
 
+/** The moment at which a worker knows that it has lost its unacknowledged messages of a part, which is a topic or a partition. */
+export interface Loss {
+  readonly worker: string
+  readonly part: string
+  /**
+   * The link sees the first four. The others are the worker's own doing.
+   *
+   * - `connection`: its connection has ended.
+   * - `closed`: the broker has closed its consumer, as at an unload or a seek.
+   * - `passive`: a Failover peer has taken over.
+   * - `rewound`: a Failover peer has come and gone within the broker's delay, so the broker sends everything again.
+   */
+  readonly cause: "connection" | "closed" | "passive" | "rewound" | "redeliver" | "seek" | "leave" | "kill"
+  readonly at: Moment
+}
+
+/** The arrival of an entry at a worker. */
+export interface Delivery {
+  readonly worker: string
+  readonly part: string
+  /** As `MessageId.keyOf` gives it. */
+  readonly entry: string
+  readonly at: Moment
+}
+
 export class Record {
   readonly attempts: Array<Attempt> = []
   readonly happenings: Array<Happening> = []
+  readonly losses: Array<Loss> = []
+  readonly deliveries: Array<Delivery> = []
+  /** Where each message is stored, by its name. */
+  readonly stored = new Map<string, { readonly part: string; readonly id: MessageId }>()
+  /** The first skip or expiry that has left a message out of the backlog, by its name. */
+  readonly removals = new Map<string, Happening>()
   /** The call of each seek that has succeeded on a subscription with one worker. */
   readonly seeks: Array<Moment> = []
   /** The name of a message for each failure of the codec. */
   readonly undecoded: Array<string> = []
-  /** The publish time of each message's first dead letter. */
-  readonly letters = new Map<string, number>()
+  /** The times of each message's dead letters. */
+  readonly letters = new Map<string, ReadonlyArray<number>>()
   /** What the handlers of `runTransactions` have sent, as far as it was committed. */
   readonly output: Array<string> = []
-  /** What needs no judge: wrong bytes, a loop that has failed, and a history that doesn't end. */
+  /** What needs no judge: a loop that has failed, and a history that doesn't end. */
   readonly faults: Array<string> = []
   readonly warnings = new Set<string>()
   beganAt = 0

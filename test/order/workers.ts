@@ -7,7 +7,8 @@ import type { Message } from "../../src/Message.ts"
 import { Client } from "../../src/promises.ts"
 import { testServices } from "../../src/promises/start.ts"
 import { Transport } from "../../src/Transport.ts"
-import { type Application, nameOf, timeLimitMillis } from "./application.ts"
+import { type Application, nameOf } from "./application.ts"
+import { spendsPayloads, timeLimitMillis } from "./draw/setUp.ts"
 import type { History } from "./history.ts"
 
 export interface Setting {
@@ -26,6 +27,7 @@ export interface Worker {
   readonly pause: Effect.Effect<void>
   readonly resume: Effect.Effect<void>
   readonly seekToStart: Effect.Effect<void, unknown>
+  readonly redeliver: Effect.Effect<void, unknown>
 }
 
 /** The durable subscription `s` exists in every history. Beside a non-durable one it only keeps the messages. */
@@ -56,6 +58,7 @@ const consumerOptions = ({ history, input, letters, name }: Setting) =>
     receiverQueueSize: history.receiverQueueSize,
     maxReceiveBytes: history.maxReceiveBytes,
     batchIndexAck: history.batchIndexAck,
+    poolMessages: history.poolMessages,
     decodeConcurrency: history.decodeConcurrency
   }) as Consumer.Options<Received["value"]>
 
@@ -76,25 +79,45 @@ const loopOptions = ({ application: { onFailure }, history }: Setting) => {
   }
 }
 
+/** What a promise needs to sleep on the history's clock. */
+const servicesHere = Effect.map(
+  Effect.context<Transport>(),
+  Context.pick(Transport, Clock.Clock, Scheduler.Scheduler, Random.Random)
+)
+
+/**
+ * A handler spends a payload before its work, so that an interruption finds it spent. It reads any other payload after its work, when a
+ * buffer that was given back too early has been reused.
+ */
+const readingsOf = (history: History, messages: ReadonlyArray<Received>) =>
+  spendsPayloads(history) ? { early: messages, late: [] } : { early: [], late: messages }
+
 const withEffect: Start = Effect.fnUntraced(function*(setting) {
   const { application, history, name, output } = setting
   const client = yield* PulsarClient.make({ serviceUrl: newServiceUrl() })
   const withClient = Effect.provideService(PulsarClient.PulsarClient, client)
   const producer = history.loop === "runTransactions" ? yield* withClient(Producer.make({ topic: output })) : undefined
   const consumer = yield* withClient(Consumer.make(consumerOptions(setting)))
+  const services = yield* servicesHere
 
   const handle = (messages: ReadonlyArray<Received>) =>
     Effect.suspend(() => {
       const call = application.begin(name, messages)
+      const { early, late } = readingsOf(history, messages)
+      const work = Effect.gen(function*() {
+        if (call.millis > 0) yield* Effect.sleep(call.millis)
+        for (const message of late) call.check(message, message.value as Uint8Array)
+        for (const message of call.nacks) yield* consumer.nack(message)
+        call.end()
+      })
       return Effect.gen(function*() {
-        for (const message of messages) {
+        for (const id of call.acks) yield* consumer.ack(id)
+        for (const message of early) {
           const { value } = message
           call.check(message, value instanceof Uint8Array ? value : Buffer.concat(yield* Stream.runCollect(value)))
         }
         if (producer !== undefined) yield* producer.sendAll(messages.map(nameOf))
-        if (call.millis > 0) yield* Effect.sleep(call.millis)
-        for (const message of call.nacks) yield* consumer.nack(message)
-        call.end()
+        yield* call.beginWork() ? Effect.tryPromise(() => Effect.runPromiseWith(services)(work)) : work
         if (call.error !== undefined) return yield* call.dies ? Effect.die(call.error) : Effect.fail(call.error)
       }).pipe(Effect.ensuring(Effect.sync(call.breakOff)))
     })
@@ -110,16 +133,15 @@ const withEffect: Start = Effect.fnUntraced(function*(setting) {
       : consumer.runTransactions(handle, options.runTransactions),
     pause: consumer.pause,
     resume: consumer.resume,
-    seekToStart: consumer.seek("earliest")
+    seekToStart: consumer.seek("earliest"),
+    redeliver: consumer.redeliverUnacknowledged
   }
 })
 
 const withPromises: Start = Effect.fnUntraced(function*(setting) {
   const { application, history, name, onWarning, output } = setting
   const serviceUrl = newServiceUrl()
-  const services = Context.pick(Transport, Clock.Clock, Scheduler.Scheduler, Random.Random)(
-    yield* Effect.context<Transport>()
-  )
+  const services = yield* servicesHere
   testServices.set(serviceUrl, services)
   const client = new Client({ serviceUrl, logLevel: "warn", logger: ({ code }) => onWarning(code!) })
   yield* Effect.addFinalizer(() => Effect.promise(() => client.close().finally(() => testServices.delete(serviceUrl))))
@@ -131,19 +153,22 @@ const withPromises: Start = Effect.fnUntraced(function*(setting) {
 
   const handle = async (messages: ReadonlyArray<Received>, { signal }: { readonly signal: AbortSignal }) => {
     const call = application.begin(name, messages)
-    // A call that overruns its `timeout` ignores the signal.
-    const stop = call.overruns && history.timeLimit === "timeout" ? undefined : signal
-    stop?.addEventListener("abort", call.breakOff)
+    const { early, late } = readingsOf(history, messages)
+    signal.addEventListener("abort", call.breakOff)
     try {
-      for (const message of messages) {
+      for (const id of call.acks) await consumer.ack(id)
+      for (const message of early) {
         const bytes = message.value instanceof Uint8Array
           ? message.value
           : await buffer(consumer.bytesOf(message as Message<Consumer.ByteStream>))
-        stop?.throwIfAborted()
+        signal.throwIfAborted()
         call.check(message, bytes)
       }
       await producer?.sendAll(messages.map(nameOf))
+      signal.throwIfAborted()
+      const stop = call.beginWork() ? undefined : signal
       if (call.millis > 0) await Effect.runPromiseWith(services)(Effect.sleep(call.millis), { signal: stop })
+      for (const message of late) call.check(message, message.value as Uint8Array)
       for (const message of call.nacks) await consumer.nack(message)
       call.end()
       if (call.error !== undefined) throw call.error
@@ -174,7 +199,8 @@ const withPromises: Start = Effect.fnUntraced(function*(setting) {
     }),
     pause: Effect.sync(consumer.pause),
     resume: Effect.sync(consumer.resume),
-    seekToStart: attempt(() => consumer.seek("earliest"))
+    seekToStart: attempt(() => consumer.seek("earliest")),
+    redeliver: attempt(consumer.redeliverUnacknowledged)
   }
 })
 

@@ -1,0 +1,58 @@
+/**
+ * When a worker may still have a key that a peer has taken over. These are the cases of docs/guarantees.md, and `overlaps.ts` and
+ * `newest.ts` know no others.
+ */
+import type { Attempt, Loss } from "../record.ts"
+import { endOf, type Facts, isRewound, keepsNewest, type Lane, lossesDuring, lossesOf, removalOf } from "./facts.ts"
+
+/** After these a message may well come back to the same worker, so its next attempt is not interrupted again. */
+const isUncertain = ({ cause }: Loss) => cause !== "passive"
+
+/** The worker's previous attempts of the same message. */
+export const earlierAttempts = ({ record }: Facts, { send, start, worker }: Attempt) =>
+  record.attempts.filter((it) => it.send === send && it.worker === worker && it.start.tick < start.tick)
+
+/** Whether a loss has interrupted `earlier`, and a later loss has met `attempt`. */
+export const isCutOffAgain = (facts: Facts, earlier: Attempt, attempt: Attempt): boolean => {
+  const [first, second] = [earlier, attempt].map((it) => lossesDuring(facts, it).filter(isUncertain))
+  return (earlier.outcome === "undone" || earlier.isUnstoppable === true) && first.length > 0 &&
+    second.some(({ at }) => at.tick > first[0].at.tick)
+}
+
+/** Only the very next attempt after an interruption is spared. */
+const isSpared = (facts: Facts, attempt: Attempt): boolean =>
+  earlierAttempts(facts, attempt).slice(-1).some((previous) => isCutOffAgain(facts, previous, attempt))
+
+/** Whether the consumer lets a handler go on at this loss. */
+export const goesOn = (facts: Facts, attempt: Attempt, loss: Loss): boolean =>
+  attempt.hasAcked === true || (isUncertain(loss) && isSpared(facts, attempt)) ||
+  lossesDuring(facts, attempt).some(({ at, cause }) => cause === "seek" && at.tick <= loss.at.tick)
+
+/** Whether an attempt may still run when a peer has begun `peers`, an attempt of the same key. */
+export const mayOutlast = (facts: Facts, attempt: Attempt, peers: Attempt): boolean => {
+  const { history, noticeMillis } = facts
+  // Key_Shared moves a key as soon as its messages are acknowledged or removed.
+  const isFree = attempt.hasAcked === true || removalOf(facts, attempt.send) <= peers.start.millis
+  if (isFree && history.type === "keyShared") return true
+  if (!keepsNewest(history)) return isRewound(facts, attempt, peers.start.millis)
+  const losses = lossesOf(facts, attempt).filter(({ at }) => attempt.start.tick < at.tick)
+  const mustStop = losses.find((loss) => !goesOn(facts, attempt, loss))
+  const hasStopped = endOf(attempt).millis <= (mustStop?.at.millis ?? Infinity) + noticeMillis
+  return losses.some(({ at }) => at.millis <= peers.start.millis + noticeMillis) &&
+    (hasStopped || attempt.isUnstoppable === true)
+}
+
+/**
+ * With `runTransactions` or a non-durable subscription, a rewind on Key_Shared can leave two workers with a copy of one message each. The
+ * first acknowledgement frees the key, and nobody tells the other worker, which goes on with its copy.
+ */
+export const isCopy = (facts: Facts, { attempts }: Lane, attempt: Attempt): boolean => {
+  const { history } = facts
+  const { send, start, worker } = attempt
+  return history.type === "keyShared" && !keepsNewest(history) && attempts.some((it) => {
+    // A non-durable consumer keeps its waiting messages through a reconnect, for however long their key is held.
+    const from = history.durable ? it.start.millis : -Infinity
+    return it.send === send && it.worker !== worker && it.start.tick < start.tick &&
+      [it, attempt].some((own) => isRewound(facts, own, start.millis, from))
+  })
+}

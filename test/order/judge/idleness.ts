@@ -1,0 +1,43 @@
+/** How long a worker has run no handler although it had work. */
+import type { Attempt } from "../record.ts"
+import { endOf, type Facts } from "./facts.ts"
+
+/** The limit that the comment of `PauseAction` gives. */
+const longestProbePauseMillis = 10_000
+
+/** A group waits for more messages, a pause is rounded up, and a payload may have to be read again. */
+const startMillis = 400
+
+/** The longest time between `from` and an attempt in which its worker runs no call. */
+const longestIdleMillis = ({ record }: Facts, { start, worker }: Attempt, from: number) => {
+  let longest = 0
+  let busyUntil = from
+  for (const it of record.attempts.filter((it) => it.worker === worker && it.start.tick <= start.tick)) {
+    longest = Math.max(longest, it.start.millis - busyUntil)
+    busyUntil = Math.max(busyUntil, endOf(it).millis)
+  }
+  return longest
+}
+
+/**
+ * From when on no outage has kept an attempt waiting. Any success lets the fresh messages go on, and that of a paused one the other paused
+ * ones. It does so only in its own loop.
+ */
+const outageEndBefore = ({ history, record }: Facts, { send, start, worker }: Attempt): number => {
+  const earlier = record.attempts.filter((it) => it.worker === worker && it.start.tick < start.tick)
+  const failures = earlier.filter(({ pause }) => pause === "outage")
+  if (failures.length === 0) return -Infinity
+  const lastTick = Math.max(...failures.map((it) => endOf(it).tick))
+  const paused = new Set(failures.map(({ send }) => send))
+  const success = earlier.find((it) =>
+    it.outcome === "ok" && it.start.tick > lastTick && (paused.has(it.send) || !paused.has(send))
+  )
+  return history.loops === 1 && success !== undefined ? endOf(success).millis : Infinity
+}
+
+/** Whether an attempt's worker has been idle since that attempt was due. Only the pauses between the probes of an outage are allowed. */
+export const wasIdle = (facts: Facts, attempt: Attempt, dueAt: number): boolean => {
+  const allowed = facts.noticeMillis + startMillis
+  return longestIdleMillis(facts, attempt, dueAt) > allowed + longestProbePauseMillis ||
+    longestIdleMillis(facts, attempt, Math.max(dueAt, outageEndBefore(facts, attempt))) > allowed
+}
