@@ -1,6 +1,7 @@
 /** A broker that silently loses permits, consumers or seeks, and a network that drops all traffic. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
+import { TestClock } from "effect/testing"
 import { Codec, type Consumer, Reader, TableView, Topic } from "../../../../src/index.ts"
 import * as MessageId from "../../../../src/MessageId.ts"
 import { CommandType } from "../../../../src/Protocol/frame.ts"
@@ -110,6 +111,58 @@ describe("a silent broker", () => {
         assert.deepStrictEqual(yield* rest(consumer), ["a"])
         assert.deepStrictEqual(causes, ["dispatch_stopped"])
         assert.strictEqual(commandsOf(broker, "SUBSCRIBE").length, subscribes)
+      }))
+  }
+
+  // Each read ends just after an extra permit, whose time depends on what the consumer has seen before the reconnect.
+  for (
+    const [type, heldSeconds, readSeconds] of [["keyShared", 8, 1], ["keyShared", 1, 4], ["exclusive", 8, 2]] as const
+  ) {
+    it.effect(`${type}: a first read of ${readSeconds}.3 seconds after a reconnect is no silence`, () =>
+      Effect.gen(function*() {
+        const { broker, consume, plain } = yield* stage()
+        const log = logs()
+        const consumer = yield* log.within(consume({ type }))
+        plain("held")
+        yield* consumer.receive
+        yield* pass(heldSeconds)
+        // A broker has the permits while it reads.
+        broker.on("FLOW", "always", TestBroker.delay(1000 * readSeconds + 300))
+        broker.on("CONSUMER_STATS", "always", permitsAndBacklog)
+        broker.unload("t")
+        yield* Effect.replicateEffect(Effect.andThen(TestClock.adjust(100), settle), 10 * (readSeconds + 1))
+        assert.deepStrictEqual(yield* rest(consumer), ["held"])
+        assert.strictEqual(flowsOf(broker).at(-1), 1)
+        assert.isEmpty(log.lines.filter((line) => line.includes("was silent")))
+      }))
+  }
+
+  for (
+    const [when, quietSeconds] of [
+      ["after its first read", 0],
+      ["also if it had nothing to read at first", 40]
+    ] as const
+  ) {
+    it.effect(`a broker that stops after a reconnect is reported, ${when}`, () =>
+      Effect.gen(function*() {
+        const { broker, consume, plain } = yield* stage()
+        const consumer = yield* consume({ receiverQueueSize: 10 })
+        const causes = yield* silencesOf(consumer)
+        // The broker overlooks the permits of the reconnect, or those that follow the first ten messages.
+        const isFirstReadGood = quietSeconds === 0
+        let flows = 0
+        yield* settle
+        broker.on("FLOW", "always", TestBroker.drop, {
+          where: ({ command }) => command.flow!.messagePermits > 1 && (++flows > 1 || !isFirstReadGood)
+        })
+        broker.on("CONSUMER_STATS", "always", permitsAndBacklog)
+        broker.unload("t")
+        yield* pass(1 + quietSeconds)
+        for (let i = 0; i < (isFirstReadGood ? 11 : 1); i++) plain("a")
+        yield* Effect.forkScoped(consumer.run(() => Effect.void))
+        yield* pass(isFirstReadGood ? 10 : 70)
+        assertAllAcked(broker)
+        assert.deepStrictEqual(causes, ["dispatch_stopped"])
       }))
   }
 
