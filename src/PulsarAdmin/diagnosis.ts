@@ -94,7 +94,7 @@ export interface Diagnosis {
 export interface DiagnoseOptions {
   /**
    * How long consumers may go without an acknowledgement, while there is a backlog, before they count as stalled. Default
-   * 10 seconds.
+   * 10 seconds. A consumer that holds a batch gets this time for each of the batch's messages, but at most 20 times.
    *
    * A stall is measured from the last acknowledgement, even an empty one. An idle consumer of this client sends one of
    * those after each subscribe, to learn whether its topic is terminated.

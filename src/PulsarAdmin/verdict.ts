@@ -119,6 +119,12 @@ const messagesPerEntry = ({ msgBacklog }: SubscriptionStats, consumer: ConsumerS
   Math.max(1, consumer.avgMessagesPerEntry, consumer.unackedMessages / msgBacklog)
 
 /**
+ * A broker learns of no progress inside a batch, so a consumer gets `stalledAfter` for each of its messages, but at most this many
+ * times. Otherwise large batches would hide a stall for hours.
+ */
+const maxBatchPatience = 20
+
+/**
  * Judges a consumer that holds messages and has acknowledged none for too long. A loop tries failed messages again from memory, so the
  * broker can't tell a held key or an outage from a handler that hangs.
  */
@@ -127,9 +133,8 @@ const judgeHolder = (evidence: Evidence, holder: ConsumerStats): Judgement => {
   const name = nameOf(holder)
   const joined = isShared(subscription) ? connectedAt(holder) : consumedSince
   const workingSince = Math.max(holder.lastAckedTimestamp, joined, subscription.earliestMsgPublishTimeInBacklog)
-  if (
-    now - workingSince < stalledAfterMillis * Math.max(messagesPerEntry(subscription, holder), oldest?.messages ?? 1)
-  ) {
+  const batchSize = Math.max(messagesPerEntry(subscription, holder), oldest?.messages ?? 1)
+  if (now - workingSince < stalledAfterMillis * Math.min(batchSize, maxBatchPatience)) {
     return unknown(`${name} holds a batch, which it acknowledges only after the batch's last message`)
   }
   if (oldest?.isChunk && now - holder.lastConsumedTimestamp < chunkPatienceMillis) {
@@ -138,10 +143,13 @@ const judgeHolder = (evidence: Evidence, holder: ConsumerStats): Judgement => {
   if (subscription.msgDelayed > 0 && now - holder.lastConsumedTimestamp < stalledAfterMillis) {
     return unknown(`${name} may just have got a delayed message`)
   }
+  const doubt = now - workingSince < stalledAfterMillis * batchSize
+    ? `; it may also still be working on a batch of about ${Math.round(batchSize)} messages`
+    : ""
   return {
     state: "notAcknowledging",
     message: `${name} holds messages and acknowledges none; failed or undecodable messages hold their keys, it waits ` +
-      "for the end of an outage, or its handlers hang or are very slow, so read its log"
+      `for the end of an outage, or its handlers hang or are very slow, so read its log${doubt}`
   }
 }
 

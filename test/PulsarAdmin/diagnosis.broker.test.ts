@@ -110,6 +110,23 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
     })
   }
 
+  for (const type of ["exclusive", "keyShared"] as const) {
+    test(`a consumer that is held up by batches of 500 is named: ${type}`, function*(_, name) {
+      const consumer = yield* Consumer.make({ topic: texts(name), subscription, type })
+      yield* Effect.forkScoped(consumer.run(() => Effect.fail("bad"), { onFailure: () => ({ retryAfter: "1 hour" }) }))
+      const producer = yield* Producer.make({ topic: texts(name) })
+      yield* Effect.replicateEffect(producer.sendAll(Array(500).fill("x"), { key: "held" }), 20)
+      // With `stalledAfter` for each message of a batch, this would take 100 seconds.
+      const diagnose = PulsarAdmin.diagnose(name, { stalledAfter: "200 millis" })
+      const { findings: [{ cause, message }] } = yield* Effect.timeout(
+        until(diagnose, ({ findings }) => findings.length > 0, "500 millis"),
+        "30 seconds"
+      )
+      assert.strictEqual(cause, "notAcknowledging")
+      assert.include(message, "a batch of about")
+    })
+  }
+
   test("a delayed message that an Exclusive consumer keeps raises no alarm", function*(_, name) {
     yield* Effect.forkScoped((yield* Consumer.make({ topic: texts(name), subscription })).run(() => Effect.void))
     yield* (yield* Producer.make({ topic: texts(name) })).send("x", { deliverAfter: "1 hour" })

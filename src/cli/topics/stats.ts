@@ -195,8 +195,8 @@ export const stats = Command.make("stats", {
         "The state \"held or hanging\" has three causes that look the same to a broker: failed messages hold their " +
         "keys, the consumer waits for the end of an outage, or its handlers hang. The consumer's log tells which.",
         "--stalled-after is measured by this machine's clock. If a consumer holds messages that were sent as one " +
-        "batch, the time is multiplied by the number of its messages. A consumer that is receiving a chunked message " +
-        "gets a minute after each chunk.",
+        "batch, the time is multiplied by the number of its messages, but by at most 20. A consumer that is receiving a " +
+        "chunked message gets a minute after each chunk.",
         "At a chunked message that blocks, the state is notDelivering, or blocked if the chunks fill the broker's " +
         "limit of unacknowledged messages. While an upload's producer is connected, the state is unknown until a " +
         "minute is known to have passed without a chunk. If handlers hang on later messages too, the state reports " +
