@@ -21,8 +21,8 @@ const blocksOf = (text: string, language: string) =>
 export const programOf = (page: string, api: typeof apis[number]["api"]): string =>
   blocksOf(textOf(page), "ts").find((code) => code.includes("effect-pulsar/promises") === (api === "promises"))!
 
-/** The blocks of shell commands or of SQL under a heading. */
-export const stepsOf = (page: string, heading: string, language: "sh" | "sql"): Array<string> =>
+/** The blocks of one language under a heading. */
+export const stepsOf = (page: string, heading: string, language: "sh" | "sql" | "ts"): Array<string> =>
   blocksOf(textOf(page).split(`\n## ${heading}\n`)[1].split("\n## ")[0], language).map((code) => code.trim())
 
 /** Runs a program against the sources, until it is stopped or the test ends. */
