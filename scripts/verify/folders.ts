@@ -11,7 +11,10 @@ const scalable = ["scalable/"]
 const sql = ["Sql/", "promises/postgres.", "stored/"]
 const transactions = ["Transaction/", "model/"]
 /** Sending and consuming in many ways, for the code on which both rest. */
-const everyday = ["applications/", "guarantees/", "interop/plainNode.", "ledger/", "secrets/"]
+const everyday = [
+  ...["applications/", "chaos/silentCut.", "ClaimCheck/claims.", "guarantees/", "interop/plainNode.", "ledger/"],
+  ...["secrets/", "stored/", "sweep/pauses.", "Transaction/ExactlyOnce."]
+]
 
 /**
  * A row stands for a folder and for the module of its name, such as `src/Reader/` and `src/Reader.ts`. A file gets the rows of all
@@ -23,7 +26,7 @@ export const rows: Readonly<Record<string, ReadonlyArray<string>>> = {
   "src/Chunking": [...chunks, "stored/"],
   "src/ClaimCheck": ["ClaimCheck/claims.", "guarantees/", "large/memory.", "stored/"],
   "src/ClaimCheckStore": ["ClaimCheck/", "stored/"],
-  "src/Client": [...everyday, "Client/", "chaos/silentCut.", "Protocol/"],
+  "src/Client": [...everyday, "Client/", "Protocol/"],
   "src/Client/clusters": ["Clusters/"],
   "src/Client/inquiry": ["Consumer/session/watch/"],
   "src/Client/rest": ["conformance/http."],
@@ -36,7 +39,7 @@ export const rows: Readonly<Record<string, ReadonlyArray<string>>> = {
   "src/Codec/registry": ["interop/foreignTopics.", "interop/javaReaders."],
   "src/ConnectionState": ["Client/"],
   "src/Consumer": [...everyday, ...chunks, "Consumer/", "Warnings/", "conformance/continuity.test", "model/", "order/"],
-  "src/Consumer/deadLetter": ["interop/letters.", "stored/"],
+  "src/Consumer/deadLetter": ["interop/letters."],
   "src/Consumer/segments": scalable,
   "src/Consumer/session/position": positions,
   "src/Consumer/session/segments": scalable,
@@ -45,15 +48,7 @@ export const rows: Readonly<Record<string, ReadonlyArray<string>>> = {
   "src/Message": everyday,
   "src/MessageId": ["interop/chunks.", "stored/"],
   "src/NodeTransport": ["Client/", "chaos/silentCut.", "interop/plainNode."],
-  "src/Producer": [
-    ...everyday,
-    "Producer/",
-    "interop/chunks.",
-    "interop/order.",
-    "interop/peers.",
-    "large/",
-    "stored/"
-  ],
+  "src/Producer": [...everyday, "Producer/", "interop/chunks.", "interop/order.", "interop/peers.", "large/"],
   "src/Producer/segments": scalable,
   "src/Protocol": ["Protocol/", "interop/chunks.", "interop/peers.", "large/compressed.", "stored/"],
   "src/PulsarAdmin": ["PulsarAdmin/", "cli/operating.", "cli/subscriptions/"],
