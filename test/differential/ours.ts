@@ -67,6 +67,8 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
   // Java's readers and views go on after what they can't read. By default ours fail there, which would end the comparison.
   const viewGoesOn = { onUndecodable: "skip" } as const
   const readerGoesOn = { onMissed: "skip", chunks: { onIncomplete: "ack" } } as const
+  // On Exclusive and Failover Java delivers a delayed message at once. By default ours holds it back, which would change the order.
+  const delaysAsInJava = { delays: "ignore" } as const
 
   const connect = async (transport: Layer.Layer<Current.Transport.Transport>) => {
     const scope = Scope.makeUnsafe()
@@ -124,6 +126,7 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
       const [consumer, reader, view] = await run(Effect.all([
         Consumer.make({
           ...options,
+          ...delaysAsInJava,
           subscription: names.consumer,
           type,
           initialPosition: "earliest",
@@ -176,7 +179,7 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
     async seek(topic, [ledgerId, entryId]) {
       const { close, run } = await connect(NodeTransport.layer)
       const consumer = await run(
-        Consumer.make({ ...reading(topic), subscription: "ours-seek", initialPosition: "earliest" })
+        Consumer.make({ ...reading(topic), ...delaysAsInJava, subscription: "ours-seek", initialPosition: "earliest" })
       )
       await run(consumer.seek(new MessageId.MessageId(BigInt(ledgerId), BigInt(entryId))))
       return async (limit) =>
