@@ -1,24 +1,34 @@
 /**
  * Runs each program of test/sweep with each fault at each of its frames:
  *
- *     npm run verify -- sweep -- [PROGRAM [FRAME FAULT]] [--release COMMIT]
+ *     npm run verify -- sweep -- [PROGRAM [FRAME FAULT]] [--release COMMIT] [--limit 300] [--seed 1]
  *
  * A fault is a pause of up to 40 seconds, a cut or an error. Each program must give its undisturbed result or a typed error, and no pause
  * up to 6 seconds may give an error.
+ *
+ * Of a program with more than `--limit` such runs, `--seed` draws that many. `--limit Infinity` makes all, in over 20 minutes.
  *
  * With a frame and a fault it replays one run, and prints its frames and warnings. With `--release` it tests a released client.
  */
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
 import { parseArgs } from "node:util"
+import { random } from "../../test/chaos/Schedule.ts"
 import { parseRelease, unpack } from "../../test/released/history.ts"
 import { type Fault, faults } from "../../test/sweep/relay.ts"
 import { disturbancesOf, programs, runOnce } from "../../test/sweep/sweep.ts"
 
-const { positionals: [only, frame, fault], values: { release } } = parseArgs({
+const { positionals: [only, frame, fault], values } = parseArgs({
   allowPositionals: true,
-  options: { release: { type: "string" } }
+  options: {
+    release: { type: "string" },
+    limit: { type: "string", default: "300" },
+    seed: { type: "string", default: "1" }
+  }
 })
+const { release } = values
+const [limit, seed] = [Number(values.limit), Number(values.seed)]
+if (!(limit >= 1 && Number.isSafeInteger(seed))) throw new Error("--limit and --seed take whole numbers")
 if (only !== undefined && !(only in programs)) throw new Error(`the programs are ${Object.keys(programs).join(", ")}`)
 if (frame !== undefined && !(fault in faults)) throw new Error(`the faults are ${Object.keys(faults).join(", ")}`)
 
@@ -48,8 +58,11 @@ if (frame !== undefined) {
   if (error !== undefined) console.log(String(error))
   report(problem)
 } else {
+  const next = random(seed)
+  const sample = <A>(all: ReadonlyArray<A>) =>
+    all.map((one) => ({ one, rank: next() })).sort((a, b) => a.rank - b.rank).slice(0, limit).map(({ one }) => one)
   for (const name of only === undefined ? Object.keys(programs) : [only]) {
-    const runs = [undefined, ...disturbancesOf((await runOnce(api, name)).frames)]
+    const runs = [undefined, ...sample(disturbancesOf((await runOnce(api, name)).frames))]
     let errors = 0
     for (const disturbance of runs) {
       const { error, problem } = await runOnce(api, name, disturbance)

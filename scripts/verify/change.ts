@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process"
 import { lastRelease } from "../../test/released/history.ts"
 import { filesOf } from "../../test/support/testFiles.ts"
 import { testsFor } from "./folders.ts"
-import { releaseSuites, suites } from "./suites.ts"
+import { releaseSuites } from "./suites.ts"
 import { alone, paired, soak, type Tasks, vitest } from "./task.ts"
 
 const git = (...args: ReadonlyArray<string>) => execFileSync("git", args, { encoding: "utf8", stdio: "pipe" })
@@ -26,7 +26,7 @@ export const stepsFor = (changed: ReadonlyArray<string>, seed: number): Tasks =>
   return {
     // It has the pinned seeds of `order`.
     test: releaseSuites["test"],
-    sweep: suites["sweep"],
+    sweep: paired(4, soak("sweep", "--limit", "50", "--seed", `${seed}`)),
     order: paired(4, soak("order", "--on", "memory", "--first", `${seed}`, "--histories", "400")),
     conformance: paired(3, vitest(["--mode", "slow", ...conformance])),
     ordinary: releaseSuites["ordinary"],

@@ -6,14 +6,14 @@ import { filesOf } from "../../test/support/testFiles.ts"
 const manual = ["docs.", "examples.", "guides.", "released/"]
 const chunks = ["Consumer/session/chunks/", "Consumer/session/watch/chunked/", "interop/chunks.", "large/"]
 const positions = ["Consumer/session/position/", "conformance/continuity.", "conformance/rollovers."]
-const reading = ["TableView.", "conformance/continuity.test", "differential/", "large/overlap.", "sweep/pauses."]
+const reading = ["TableView.", "conformance/continuity.test", "differential/", "large/overlap.", "sweep/"]
 const scalable = ["scalable/"]
 const sql = ["Sql/", "promises/postgres.", "stored/"]
 const transactions = ["Transaction/", "model/"]
 /** Sending and consuming in many ways, for the code on which both rest. */
 const everyday = [
   ...["applications/", "chaos/silentCut.", "ClaimCheck/claims.", "guarantees/", "interop/plainNode.", "ledger/"],
-  ...["secrets/", "stored/", "sweep/pauses.", "Transaction/ExactlyOnce."]
+  ...["secrets/", "stored/", "sweep/", "Transaction/ExactlyOnce."]
 ]
 
 /**

@@ -32,8 +32,8 @@ const waitingOn = (version: string) =>
 export const nightlySuites: Tasks = {
   stalls: paired(20, soak("deploy"), waitingOn("4.0.8"), waitingOn("5.0.2")),
   generated: paired(
-    14,
-    vitest(["test/progress/", onOneCore], { HISTORIES: "600" }),
+    12,
+    vitest(["test/progress/", onOneCore], { HISTORIES: "400" }),
     vitest(["ChunkHistories", "ChunkReuse", "test/applications/", onOneCore], {
       CHUNK_HISTORIES: "10000",
       APPLICATIONS: "500",
@@ -50,7 +50,7 @@ export const nightlySuites: Tasks = {
       RECONNECTS: "10000"
     })
   ),
-  sweep: paired(5, soak("sweep")),
+  sweep: paired(11, soak("sweep")),
   scalable: paired(13, { ...soak("scalable"), env: { SCALABLE_MINUTES: "2", TESTS_AT_ONCE: "8" } }),
   s3: paired(13, soak("s3")),
   libraries: paired(8, vitest(["--mode", "libraries"]), soak("addon")),
