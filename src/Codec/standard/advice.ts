@@ -9,20 +9,24 @@ interface Advice {
   readonly declaring: string
   /** A schema that reads the text of a `Date`. */
   readonly date: string
+  /** A union that tries the current schema first. Those of ArkType have no order. */
+  readonly upgrading?: string
 }
 
 const ofZod: Advice = {
   dropping: "z.object",
   keeping: "a catchall with a type, such as .catchall(z.json())",
   declaring: "z.object({ ... }).transform(f).pipe(schema)",
-  date: "z.coerce.date()"
+  date: "z.coerce.date()",
+  upgrading: "z.union([Current, z.preprocess(upgrade, Current)])"
 }
 
 const ofValibot: Advice = {
   dropping: "v.object",
   keeping: "a rest with a type, such as v.objectWithRest({ ... }, v.string())",
   declaring: "v.pipe(v.object({ ... }), v.transform(f), schema)",
-  date: "v.pipe(v.unknown(), v.toDate())"
+  date: "v.pipe(v.unknown(), v.toDate())",
+  upgrading: "v.union([Current, v.pipe(v.unknown(), v.transform(upgrade), Current)])"
 }
 
 const ofArkType: Advice = {
@@ -35,10 +39,12 @@ const ofArkType: Advice = {
 export const adviceFor = ({ "~standard": { vendor } }: AnySchema): Advice =>
   vendor === "valibot" ? ofValibot : vendor === "arktype" ? ofArkType : ofZod
 
-export const lateDefaultProblem =
-  "its default or fallback is a function and comes after a transform or a preprocessor, so each consumer would make another value. " +
-  "Make it a constant, or move it in front of that function. " +
-  "If the function upgrades old messages, write a union of the current schema and then that function"
+export const lateDefaultProblem = (schema: AnySchema): string => {
+  const { upgrading } = adviceFor(schema)
+  return "its default or fallback is a function and comes after a transform or a preprocessor, so each consumer would " +
+    "make another value. Make it a constant, move it in front of that function, or remove it and send the field" +
+    (upgrading === undefined ? "" : `. If the function upgrades old messages, write ${upgrading}`)
+}
 
 export const typeWithoutJsonProblem = (schema: AnySchema, type: ScalarShape["type"]): string =>
   type === "Date" || type === "bigint"

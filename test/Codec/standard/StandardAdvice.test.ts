@@ -61,8 +61,12 @@ describe.each(eachLibrary)("the advice for %s", (_, library) => {
 
   it("cures a default after a function", async () => {
     const eventOf = (id: unknown) => object({ id: withDefault(text, id) })
-    assert.match(whyNotStarted(preprocess(same, eventOf(randomId))), /^id: .*a constant, or move it in front/)
+    assert.match(
+      whyNotStarted(preprocess(same, eventOf(randomId))),
+      /^id: .*a constant, move it in front.*or remove it and send/
+    )
     await assertStored(preprocess(same, eventOf("none")), {})
+    await assertStored(preprocess(same, object({ id: text })), { id: "a" })
     await assertStored(pipe(eventOf(randomId), same, object({ id: text })), {}, { id: "random" })
   })
 
@@ -103,7 +107,7 @@ describe.each(eachLibrary.filter(([, it]) => it.withFallback))("the advice for %
   it("cures a preprocessor that upgrades old messages", async () => {
     const current = object({ name: text, id: library.withDefault(text, randomId) })
     const upgrading = preprocess(({ title, ...it }) => ({ name: title, ...it }), current)
-    assert.include(whyNotStarted(upgrading), "write a union of the current schema and then that function")
+    assert.match(whyNotStarted(upgrading), /upgrades old messages, write .\.union\(\[Current, /)
     const schema = union(current, upgrading)
     await assertStored(schema, { name: "a", passwordHash }, { name: "a", id: "random" })
     const old = await Effect.runPromise(Codec.standard(schema).decode(Buffer.from(`{"title":"a","id":"1"}`)))

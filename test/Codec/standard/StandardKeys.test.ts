@@ -203,6 +203,9 @@ describe("a message", () => {
 
   it("may be nested deeply", () => assertStored(z.json(), nest(600)))
 
+  it("holds the lists within ArkType's JSON, whose records take those too", () =>
+    assertStored(type({ data: "object.json" }), { data: { a: [1, [{ b: [null] }]], ...nest(40) } }))
+
   it("is refused soon if the value contains itself, although each member of a union follows it", () => {
     const next = z.lazy((): z.ZodType => node)
     const node = z.union([z.object({ a: z.string().min(2), next }), z.object({ a: z.string(), next })])

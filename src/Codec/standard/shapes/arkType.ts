@@ -32,8 +32,11 @@ const ofStructure = (schema: Node, { index = [], props, sequence, undeclared }: 
   if (index.some((it: Node) => it.signature.domain !== "string")) return { kind: "foreign", schema }
   const fieldOf = ({ inner, key, kind, value }: Node) =>
     [key, kind === "required" ? shapeOfArkType(value) : optionalOf(value, inner)] as const
-  const others = undeclared === "delete" ? "drop" : undeclared === "reject" ? "refuse" : "loose"
-  return objectOf(schema, () => props.map(fieldOf), index.length > 0 ? shapeOfArkType(index[0].value) : others)
+  const fields = () => props.map(fieldOf)
+  if (index.length > 0) {
+    return { ...objectOf(schema, fields, shapeOfArkType(index[0].value)), takesLists: props.length === 0 }
+  }
+  return objectOf(schema, fields, undeclared === "delete" ? "drop" : undeclared === "reject" ? "refuse" : "loose")
 }
 
 const ofMorph = (schema: Node, { children: [first], morphs }: Node): Shape => {

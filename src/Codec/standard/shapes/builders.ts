@@ -57,7 +57,7 @@ export const objectOf = (
   schema: AnySchema,
   fields: () => Iterable<readonly [string, Shape]>,
   others: ObjectShape["others"]
-): Shape => ({ kind: "object", schema, fields: once(() => new Map(fields())), others })
+): ObjectShape => ({ kind: "object", schema, fields: once(() => new Map(fields())), others })
 
 export const fieldsOf = (holder: Readonly<Record<string, Node>>, read: (node: Node) => Shape) =>
   Object.entries(holder).map(([name, node]) => [name, read(node)] as const)

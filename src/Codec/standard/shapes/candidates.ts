@@ -36,7 +36,8 @@ export const mayAccept = (shape: Shape, value: unknown, look: Look = "fields"): 
     case "list":
       return Array.isArray(value)
     case "object":
-      if (!isObjectOrArray(value) || Array.isArray(value)) return false
+      if (!isObjectOrArray(value)) return false
+      if (Array.isArray(value)) return shape.takesLists === true
       if (look === "type") return true
       return fieldsMayFit(tagOf(shape), value) && (look === "tag" || fieldsMayFit(shape.fields(), value))
     case "union":

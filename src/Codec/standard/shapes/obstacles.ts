@@ -65,6 +65,6 @@ const typesWithoutJsonIn = (root: Shape): ReadonlyArray<Finding> => {
 }
 
 export const obstaclesOf = (root: Shape): ReadonlyArray<Finding> => [
-  ...[...new Set(lateDefaultsIn(root))].map((path) => errorAt(path, lateDefaultProblem)),
+  ...[...new Set(lateDefaultsIn(root))].map((path) => errorAt(path, lateDefaultProblem(root.schema))),
   ...typesWithoutJsonIn(root)
 ]

@@ -37,6 +37,8 @@ export interface ObjectShape extends Runnable {
   readonly fields: () => ReadonlyMap<string, Shape>
   /** A shape declares the other keys, as in a record. A loose object merely tolerates them. */
   readonly others: Shape | "drop" | "refuse" | "loose"
+  /** Whether a list counts as a record with the keys 0, 1 and so on, as in ArkType. */
+  readonly takesLists?: boolean
 }
 
 export interface ListShape extends Runnable {

@@ -2,7 +2,15 @@
 import { type PlainObject, setOwn } from "../../plainData.ts"
 import { classOf, fieldOf, isInstance } from "../json.ts"
 import { mayAccept } from "../shapes/candidates.ts"
-import { anything, fieldsNamed, type ListShape, noKeys, type ObjectShape, type Shape } from "../shapes/shape.ts"
+import {
+  anything,
+  fieldsNamed,
+  isRecord,
+  type ListShape,
+  noKeys,
+  type ObjectShape,
+  type Shape
+} from "../shapes/shape.ts"
 import type { Soon } from "../soon.ts"
 import { partIn } from "./forms.ts"
 import type { Part, Write } from "./part.ts"
@@ -117,7 +125,11 @@ export const writeContainer = (write: Write, shape: Shape, part: Part): Soon<unk
   // A preprocessor may turn the value into another type, but then nothing declares its keys.
   const undeclared = shape.kind === "open" ? ofAnything : functionGets === "raw" ? withoutKeys : undefined
   if (Array.isArray(value)) {
-    const list = shape.kind === "list" ? shape : undeclared
+    const list = shape.kind === "list"
+      ? shape
+      : isRecord(shape) && shape.takesLists
+      ? { items: [], others: shape.others }
+      : undeclared
     if (list === undefined) throw otherType(part)
     return writeList(write, list, part)
   }

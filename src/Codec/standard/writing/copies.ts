@@ -59,6 +59,6 @@ export const copyAsJson = (value: unknown, copies = new Map<unknown, unknown>())
   }
   if (isOpaque(value)) return value
   const copy = copyHolder(value as PlainObject, copyAsJson, copies)
-  if (!Array.isArray(copy)) { for (const key of Object.keys(copy)) if (copy[key] === undefined) delete copy[key] }
+  for (const key of Object.keys(copy)) if (copy[key] === undefined) delete copy[key]
   return copy
 }

@@ -93,7 +93,7 @@ function* attempt(write: Write, shape: Shape, part: Part): Steps<Attempt> {
     if (!(thrown instanceof Refusal) || thrown.isFinal) throw thrown
     result = { fits: false, refusal: thrown }
   }
-  if (result.fits) { for (const warning of warnings) part.warnings.push(warning) }
+  if (result.fits) new Set(warnings).forEach((it) => part.warnings.push(it))
   const isUnchanged = result.refusal === undefined && result.json === part.given
   if (result.fits || isUnchanged || !(yield* acceptsGiven(shape, part))) return result
   throw result.refusal ?? changedByJson(part)

@@ -79,7 +79,7 @@ export const removedKey = (part: Part, keys: ReadonlyArray<string>) =>
 
 export const lateDefault = (part: Part, path: string) => {
   const field = [part.parent === undefined ? "" : fieldPathOf(part), path].filter(Boolean).join(".")
-  return new Refusal(`${field || "the value"}: ${lateDefaultProblem}`)
+  return new Refusal(`${field || "the value"}: ${lateDefaultProblem(part.send.schema)}`)
 }
 
 export const unstorableDefault = (part: Part) =>
