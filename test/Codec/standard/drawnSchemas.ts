@@ -115,13 +115,17 @@ const objectOf = (drawing: Drawing, depth: number, fate: Fate, own: Readonly<Rec
   }
 }
 
-/** In a union, a preprocessor also gets the values of other members. */
-const preprocessors: ReadonlyArray<Change> = [
-  same,
-  camelCase,
-  (it: any) => (delete it.secret, it),
-  ({ secret: _secret, ...others }: any) => others
-].map((change) => (it) => isPlainOrEntity(it) ? change(it) : it)
+const preprocessorOf = ({ random, risks }: Drawing): Change => {
+  const change = pick<Change>(random, [
+    same,
+    camelCase,
+    ({ secret: _secret, ...others }) => others,
+    // A member that changes its argument and then refuses it would change what the library gives to the next member.
+    ...risks.has("union without a tag") ? [] : [(it: any) => (delete it.secret, it)]
+  ])
+  // In a union, it also gets the values of other members.
+  return (it) => isPlainOrEntity(it) ? change(it) : it
+}
 
 export const sampleOf = (drawing: Drawing, depth: number, fate: Fate = "stored"): Sample => {
   const { library, random, risks } = drawing
@@ -150,12 +154,17 @@ export const sampleOf = (drawing: Drawing, depth: number, fate: Fate = "stored")
     () => around(sampleOf(drawing, depth - 1, transformed), (it) => library.transform(it, transformOf(drawing))),
     () => around(object({}, transformed), (it) => library.transform(it, transformOf(drawing))),
     () => around(object({}, transformed), (it) => library.transform(it, ({ a, b }) => seal([a, b]))),
-    () => around(object({}, "preprocessed"), (it) => library.preprocess(pick(random, preprocessors), it)),
+    () => {
+      risks.add("undeclared key")
+      const schema = library.transform(library.loose({ a: library.text }), ({ a }) => seal(a))
+      return { schema, value: { a: "a", ...random(2) === 0 ? { secret: secretOf(drawing) } : {} } }
+    },
+    () => around(object({}, "preprocessed"), (it) => library.preprocess(preprocessorOf(drawing), it)),
     () => {
       risks.add("undeclared key")
       return around(
         object({ secret: secret() }, "preprocessed"),
-        (it) => library.preprocess(pick(random, preprocessors), it)
+        (it) => library.preprocess(preprocessorOf(drawing), it)
       )
     },
     () => unionOf(library.tagged, object({ tag: tag("x") }), object({ tag: tag("y"), secret: secret() })),
