@@ -310,7 +310,8 @@ export interface Consumer<out A> {
    * Requests immediate redelivery of all unacknowledged messages of this consumer, including those in the receiver
    * queue. Does nothing while the consumer is disconnected, because the reconnect redelivers them.
    *
-   * Another consumer may get the messages, so an ordered `run` or `runBatches` starts over, and interrupts its handlers.
+   * Another consumer may get the messages, so an ordered `run` or `runBatches` starts over, and interrupts its handlers. That uses
+   * none of their attempts.
    */
   readonly redeliverUnacknowledged: Effect.Effect<void, PulsarError.PulsarError>
   /**

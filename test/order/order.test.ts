@@ -14,6 +14,10 @@ for (let seed = 0; seed < 30; seed++) it(`history ${seed}`, () => check(seed))
 
 /** Each of these fails without the mend of a fault that few histories meet. A change of the draw must find such seeds anew. */
 const pinned = {
+  182: "another loop ends the message before one that waits for this loop's outage",
+  716: "redeliverUnacknowledged meets a group's call that then pauses",
+  1513: "a loss meets a group that is being halved",
+  1939: "redeliverUnacknowledged meets a message's last attempt",
   424: "a Failover peer comes and goes within the broker's delay, so the active consumer gets its messages twice",
   1326: "a late call settles a part of a retried group",
   1383: "a group pauses a message while its loop drains"

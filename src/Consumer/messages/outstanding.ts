@@ -20,6 +20,7 @@ interface ListedEntry {
    */
   listed: OutstandingMessage<any> | undefined
   moreListed: Map<number, OutstandingMessage<any>> | undefined
+  readonly isOrdered: boolean
   stateOf(batchIndex: number): State
 }
 
@@ -53,6 +54,11 @@ export class OutstandingMessage<M extends Listed> {
   isReturned = false
   /** Whether the application has it at `maxRedeliverCount`. An ack timeout or a nack by id then needs its payload for the dead letter. */
   isLast = false
+
+  /** Whether a new epoch interrupts its handler, which uses no attempt. */
+  get startsOver(): boolean {
+    return this.keeper !== undefined && this.message.received.isOrdered
+  }
   /** Its key in the index, from the first search after it was listed. */
   key: string | undefined
   previous: OutstandingMessage<M> | undefined

@@ -3,7 +3,7 @@
  * `epochs.ts` redelivers everything at once.
  */
 import { failureMillis } from "../../../Encryption/dataKey.ts"
-import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
+import { type EntryId, keyOf, lastOf, type MessageId } from "../../../MessageId.ts"
 import { fateOn } from "../../errors.ts"
 import {
   allOf,
@@ -98,9 +98,16 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     this.nackId(id, this.records.countById(id.firstChunk ?? id, id.batchIndex))
   }
 
-  /** Counts an attempt for each message that the application has, before it asks for all of them again. */
+  /** Counts an attempt for each message that the application has outside an ordered loop, before it asks for all of them again. */
   countDelivered(): void {
-    this.deps.delivered.forEach((entry, index) => this.records.countById(entry, index))
+    const { delivered, outstanding } = this.deps
+    const idOf = (entry: EntryId, index: number) => `${keyOf(entry)}:${Math.max(0, index)}`
+    const startingOver = new Set(
+      outstanding.all.flatMap(({ message: { batchIndex, received }, startsOver }) =>
+        startsOver ? [idOf(received.entries[0], batchIndex)] : []
+      )
+    )
+    delivered.forEach((entry, index) => startingOver.has(idOf(entry, index)) || this.records.countById(entry, index))
   }
 
   isDeclined(id: MessageId): boolean {
