@@ -20,6 +20,7 @@ export const keywords = {
     "Batching and compression": "linger lz4 zstd gzip snappy"
   },
   "Large messages": { "Send": "file message too large size limit" },
+  "Many tenants": { "": "multi-tenant noisy neighbour fairness isolation webhook 429" },
   "Producer reference": {
     "Options": "router routing partitioner",
     "Message options": "event time timestamp",
