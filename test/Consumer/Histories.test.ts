@@ -67,16 +67,18 @@ describe("random consumer histories", () => {
             return { scope, consumer: yield* Scope.provide(it.consume({ ...setup, durable }), scope) }
           })
           let { consumer, scope } = yield* join
-          const { acts, assertOver, calm, owed, sent } = worldOf(it, () => consumer)
+          const { acts, assertOver, batches, calm, owed, sent } = worldOf(it, () => consumer)
           const isOrdered = setup.type === "exclusive" || setup.type === "failover"
           const seen = new Set<string>()
           const acked = new Set<string>()
           let held: Array<Message<string>> = []
+          /** An unload looks like a reset, after which a partly acknowledged batch comes again as a whole. */
+          const mayRepeat = new Set<string>()
           const got = (message: Message<string> | undefined) => {
             if (message === undefined) return
             const { value } = message
             if (isOrdered) {
-              if (durable) assert.isFalse(acked.has(value), `${value} comes again`)
+              if (durable && !mayRepeat.has(value)) assert.isFalse(acked.has(value), `${value} comes again`)
               const before = sent.slice(0, sent.indexOf(value))
               assert.deepStrictEqual(before.filter((one) => !seen.has(one)), [], `skipped by ${value}`)
             }
@@ -105,6 +107,11 @@ describe("random consumer histories", () => {
           }
           yield* perform(steps, {
             ...acts,
+            unload: (n) => {
+              const unfinished = batches.filter((batch) => batch.length > 1 && !batch.every((one) => acked.has(one)))
+              for (const value of unfinished.flat()) mayRepeat.add(value)
+              return acts.unload(n)
+            },
             receive: () => Effect.map(take(consumer), got),
             hurry: (n) => Effect.map(take(consumer, n), got),
             ack,

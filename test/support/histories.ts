@@ -39,6 +39,7 @@ export const outside = [
 /** Producers, network and broker. `owed` is what the application has yet to get. */
 export const worldOf = ({ batch, broker, chunk, plain }: Stage, consumer: () => Consumer.Consumer<unknown>) => {
   const sent: Array<string> = []
+  const batches: Array<ReadonlyArray<string>> = []
   const owed = new Set<string>()
   const begun: Array<{ readonly uuid: string; readonly parts: ReadonlyArray<string>; next: number }> = []
   let count = 0
@@ -62,7 +63,11 @@ export const worldOf = ({ batch, broker, chunk, plain }: Stage, consumer: () => 
   const keyed = (n: number) => ({ partitionKey: `${n % 3}` })
   const acts: Acts<typeof outside[number]> = {
     plain: sync((n) => plain(send(), keyed(n))),
-    batch: sync((n) => batch(Array.from({ length: 1 + n % 4 }, () => send()), keyed(n), () => keyed(n))),
+    batch: sync((n) => {
+      const values = Array.from({ length: 1 + n % 4 }, () => send())
+      batches.push(values)
+      batch(values, keyed(n), () => keyed(n))
+    }),
     chunked: sync((n) => {
       const uuid = `${count++}`
       begun.push({ uuid, parts: [uuid, ..."++++".slice(n % 4)], next: 0 })
@@ -89,7 +94,7 @@ export const worldOf = ({ batch, broker, chunk, plain }: Stage, consumer: () => 
     assertPermits(broker, receiverQueueSize)
     assert.strictEqual(yield* consumer().queuedBytes, 0)
   })
-  return { acts, assertOver, calm, owed, sent }
+  return { acts, assertOver, batches, calm, owed, sent }
 }
 
 /** Handlers at work may go on for 10 seconds. */
