@@ -224,7 +224,7 @@ export type Options<A, Read = A> = SendingOptions & {
    * that mode.
    */
   readonly accessMode?: "shared" | "exclusive" | "waitForExclusive" | "exclusiveWithFencing" | undefined
-  /** The compression of payloads. Default `"none"`. */
+  /** The compression of payloads. A value of 256 KiB or more joins no batch, and is compressed on another thread. Default `"none"`. */
   readonly compression?: Compression.CompressionType | undefined
   /** End-to-end encryption. Default: none. */
   readonly encryption?: Encryption.ProducerOptions | undefined
