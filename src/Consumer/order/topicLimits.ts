@@ -44,7 +44,7 @@ export class TopicLimits {
   private readonly deps: Deps
 
   constructor({ concurrency, concurrencyPerTopic = Infinity }: Settings, deps: Deps) {
-    this.perTopic = concurrencyPerTopic < concurrency ? concurrencyPerTopic : Infinity
+    this.perTopic = concurrencyPerTopic
     this.probesLeft = Math.ceil(concurrency / 2)
     this.deps = deps
   }

@@ -217,6 +217,20 @@ describe("concurrencyPerTopic", () => {
       })
   )
 
+  it.effect("keeps each group to one topic, even if it isn't below `concurrency`", () =>
+    Effect.gen(function*() {
+      const { consume, send } = yield* tenants(["a", "b"])
+      send(...keysOf("a", 3), ...keysOf("b", 3))
+      const consumer = yield* consume()
+      yield* after(1000)
+      const groups: Array<string> = []
+      const handle = (messages: ReadonlyArray<Message<string>>) =>
+        Effect.sync(() => void groups.push(messages.map(({ value }) => tenantOf(value)).join("")))
+      yield* Effect.forkScoped(consumer.runBatches(handle, { concurrency: 1, concurrencyPerTopic: 1 }))
+      yield* after(1000, 5)
+      assert.sameMembers(groups, ["aaa", "bbb"])
+    }))
+
   it.effect("is refused by runTransactions", () =>
     Effect.gen(function*() {
       const consumer = yield* (yield* tenants(["t"])).consume()
