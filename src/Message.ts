@@ -286,8 +286,9 @@ export class Envelope {
 
   /**
    * How many earlier attempts this message has had. On Shared and Key_Shared the broker counts its redeliveries, for a chunked
-   * message those of its last chunk. The consumer counts the rest: each attempt of an ordered loop, and each `nack`, ack timeout and
-   * `redeliverUnacknowledged` on Exclusive and Failover. Its count begins anew after a lost connection, a takeover or a seek.
+   * message those of its last chunk. The consumer counts the rest: each failed attempt of an ordered loop, and outside such a loop
+   * each `nack`, ack timeout and `redeliverUnacknowledged` on Exclusive and Failover. Its count begins anew after a lost connection,
+   * a takeover or a seek.
    *
    * On Pulsar 4.0.8 the broker counts only redelivery requests, and not disconnects. The broker's count returns to 0 when
    * the last consumer leaves or the topic is unloaded.
