@@ -65,7 +65,11 @@ export class PacedBroker {
         return { type: Type.PONG, pong: {} }
       case Type.PARTITIONED_METADATA: {
         const { requestId, topic } = command.partitionMetadata!
-        const partitionMetadataResponse = { requestId, response: 0, partitions: /orders$/.test(topic) ? partitions : 0 }
+        const partitionMetadataResponse = {
+          requestId,
+          response: 0,
+          partitions: topic.endsWith("orders") ? partitions : 0
+        }
         return { type: Type.PARTITIONED_METADATA_RESPONSE, partitionMetadataResponse }
       }
       case Type.LOOKUP: {
@@ -74,7 +78,11 @@ export class PacedBroker {
         return { type: Type.LOOKUP_RESPONSE, lookupTopicResponse }
       }
       case Type.PRODUCER: {
-        const producerSuccess = { requestId: command.producer!.requestId, producerName: "standalone-0-17", schemaVersion }
+        const producerSuccess = {
+          requestId: command.producer!.requestId,
+          producerName: "standalone-0-17",
+          schemaVersion
+        }
         return { type: Type.PRODUCER_SUCCESS, producerSuccess }
       }
       case Type.SEND:
