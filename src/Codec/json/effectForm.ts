@@ -21,9 +21,9 @@ const takesUndefined = (node: SchemaAST.AST): boolean =>
   node._tag === "Undefined" || (node._tag === "Union" && node.types.some(takesUndefined))
 
 /** Effect leaves `Schema.Any` as it is, so `JSON.stringify` would turn a `Date` in it into text, and `NaN` into null. */
-const withJsonCheck = (node: SchemaAST.Any): SchemaAST.AST => {
+const withJsonCheck = (node: SchemaAST.AST, mayBeAbsent: boolean): SchemaAST.AST => {
   const [{ to, transformation }] = Schema.toCodecJson(Schema.Unknown).ast.encoding!
-  const json = checkingWrites(copy(to as SchemaAST.Declaration, { context: node.context }))
+  const json = checkingWrites(copy(to as SchemaAST.Declaration, { context: node.context }), mayBeAbsent)
   return copy(node, { encoding: [new SchemaAST.Link(json, transformation)] })
 }
 
@@ -38,6 +38,22 @@ const holdingJson = SchemaTransformation.makeTransformation({
   )
 })
 
+/** Effect runs the schema of the further keys on the declared fields too, so a rest of any value would refuse a declared `Date`. */
+const restOf = (
+  { propertySignatures }: SchemaAST.Objects,
+  { parameter, type }: SchemaAST.IndexSignature
+): SchemaAST.IndexSignature => {
+  const declared = new Set(propertySignatures.map(({ name }) => String(name)))
+  const takesAll = ["Any", "Unknown"].includes(type._tag) && type.checks === undefined
+  const isText = ["String", "TemplateLiteral"].includes(parameter._tag) && parameter.encoding === undefined
+  const keys = takesAll && isText && declared.size > 0
+    ? Schema.make<Schema.String>(parameter as SchemaAST.String).check(Schema.makeFilter((key) => !declared.has(key)))
+      .ast
+    : parameter
+  const isAny = type._tag === "Any" && type.encoding === undefined
+  return new SchemaAST.IndexSignature(keys, isAny ? withJsonCheck(type, true) : adjusted(type))
+}
+
 /** Changes a schema so that an optional field that is `undefined` is omitted from the JSON, and long integers keep their digits. */
 const adjusted = oncePerNode((node): SchemaAST.AST => {
   if (node.encoding !== undefined) {
@@ -47,10 +63,13 @@ const adjusted = oncePerNode((node): SchemaAST.AST => {
     return copy(node, { encoding: [...node.encoding.slice(0, -1), link] as unknown as SchemaAST.Encoding })
   }
   if (isJsonNode(node)) return readingDigits(node)
-  if (node._tag === "Any") return withJsonCheck(node)
+  if (node._tag === "Any") return withJsonCheck(node, SchemaAST.isOptional(node))
   // A struct without fields keeps any value too. Its encoded side stays a struct, as which unions and definitions know it.
   if (isEmptyStruct(node)) return copy(node, { encoding: [new SchemaAST.Link(node, holdingJson)] })
   const changed = mapChildren(node, adjusted)
+  if (node._tag === "Objects") {
+    return copy(changed as SchemaAST.Objects, { indexSignatures: node.indexSignatures.map((it) => restOf(node, it)) })
+  }
   if (node._tag !== "Union" || !SchemaAST.isOptional(node) || !takesUndefined(node)) return changed
   // `undefined` comes first in the union, because the first matching member encodes. `null` is still decoded.
   const members = [SchemaAST.undefined, copy(changed, { context: undefined })]

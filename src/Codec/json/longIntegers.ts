@@ -17,7 +17,7 @@ type Run = SchemaAST.Declaration["run"]
 const isLong = (value: unknown): value is bigint => typeof value === "bigint" && printsDifferently(String(value))
 
 /** A copy in which each long integer is text. It has the cycles of the value, so that Effect still refuses those. */
-const withDigits = (value: unknown, copies = new Map<object, object>()): unknown => {
+const withDigits = (value: unknown, omitsUndefined = false, copies = new Map<object, object>()): unknown => {
   if (isLong(value)) return String(value)
   if (typeof value !== "object" || value === null) return value
   if (copies.has(value)) return copies.get(value)
@@ -25,13 +25,17 @@ const withDigits = (value: unknown, copies = new Map<object, object>()): unknown
   if (!isList && ![Object.prototype, null].includes(Object.getPrototypeOf(value))) return value
   const result: object = isList ? new Array(value.length) : {}
   copies.set(value, result)
-  for (const [key, part] of Object.entries(value)) setOwn(result as PlainObject, key, withDigits(part, copies))
+  for (const [key, part] of Object.entries(value)) {
+    if (part === undefined && omitsUndefined && !isList) continue
+    setOwn(result as PlainObject, key, withDigits(part, omitsUndefined, copies))
+  }
   return result
 }
 
 const isJson = Schema.is(Schema.Json)
 
-export const hasJsonForm = (value: unknown): boolean => isJson(value) || isJson(withDigits(value))
+/** JSON leaves out a field that is `undefined`, and a consumer reads `undefined` there too. */
+export const hasJsonForm = (value: unknown): boolean => isJson(value) || isJson(withDigits(value, true))
 
 /** Gives a value that `run` refuses a second try, with its long integers as text. */
 const retrying = (run: Run, keepsBigInts: boolean): Run => (types) => {
@@ -54,9 +58,13 @@ export const readingDigits = (json: SchemaAST.Declaration): SchemaAST.AST =>
 export const keepingBigInts = (json: SchemaAST.Declaration): SchemaAST.AST =>
   copy(json, { run: retrying(json.run, true) })
 
-/** The encoded side of `Schema.Any`. It writes what that of `Schema.Unknown` does, and reading needs no check. */
-export const checkingWrites = (json: SchemaAST.Declaration): SchemaAST.AST => {
-  const write = retrying(json.run, true)
+/** The encoded side of `Schema.Any`. It writes only what has a JSON form, and reading needs no check. */
+export const checkingWrites = (json: SchemaAST.Declaration, mayBeAbsent: boolean): SchemaAST.AST => {
+  const write: Run = (types) => {
+    const refuse = json.run(types)
+    return (input, ast, options) =>
+      (input === undefined ? mayBeAbsent : hasJsonForm(input)) ? Effect.succeed(input) : refuse(input, ast, options)
+  }
   return copy(json, { run: unlessEncoding(() => Effect.succeed, write), encodingRun: write })
 }
 

@@ -56,7 +56,17 @@ describe.each(["1741000000456789123", "1741000000456788992"])("the long integer 
 describe("Schema.Any", () => {
   const { Any } = Schema
   class Holder extends Schema.Class<Holder>("Holder")({ a: Any }) {}
-  const changed = [new Date(0), new Date(NaN), new Map(), new Set(), NaN, Infinity, undefined, () => 1, new URL("a:b")]
+  const changed = [
+    new Date(0),
+    new Date(NaN),
+    new Map(),
+    new Set(),
+    NaN,
+    Infinity,
+    [undefined],
+    () => 1,
+    new URL("a:b")
+  ]
 
   describe.each<[string, (schema: AnySchema) => Codec.Codec<any>]>([
     ["Codec.json", (schema) => Codec.json(schema, { definition: false })],
@@ -81,6 +91,33 @@ describe("Schema.Any", () => {
       }
       for (const part of changed) assert.match(whyNotEncoded(codec, { x: around(part) }), /JSON value[^]*\["x"\]/)
     })
+
+    it.each<[string, AnySchema]>([
+      ["within it", Any],
+      ["of a Record", Schema.Record(Text, Any)],
+      ["that is optional", Struct({ a: Any, b: Schema.optionalKey(Any) })],
+      ["among further keys", Schema.StructWithRest(Struct({ a: Any }), [Schema.Record(Text, Any)])],
+      ["of a struct without fields", Struct({})],
+      ["within a union", Union([Text, Any])]
+    ])("leaves out an undefined field %s", (_, x) => {
+      const codec = make(Struct({ x }))
+      for (let i = 0; i < 110; i++) {
+        assert.strictEqual(encode(codec, { x: { a: [{ c: undefined }], b: undefined } }), hexOf(`{"x":{"a":[{}]}}`))
+      }
+    })
+
+    it("refuses undefined in a required field, which no consumer could read", () =>
+      assert.match(whyNotEncoded(make(Struct({ x: Any })), { x: undefined }), /JSON value[^]*\["x"\]/))
+
+    it.each([["Any", Any], ["Unknown", Unknown]])(
+      "leaves the declared fields to their schemas, beside a rest of %s",
+      (_, rest) => {
+        const fields = Struct({ at: Schema.Date, note: Schema.optional(Text) })
+        const [codec, at] = [make(Schema.StructWithRest(fields, [Schema.Record(Text, rest)])), new Date(0)]
+        assert.deepStrictEqual(decode(codec, encode(codec, { at, note: undefined, n: 1 })), { at, n: 1 })
+        assert.include(whyNotEncoded(codec, { at, n: at }), "JSON value")
+      }
+    )
   })
 
   it("may still be absent or undefined in an optional field, and reads any JSON", () => {
