@@ -3,6 +3,8 @@
  * none of those fields, so it is exactly a value of the narrower member.
  */
 import type { AST } from "effect/SchemaAST"
+import { isDeepStrictEqual } from "node:util"
+import { anyAnnotationOf } from "../effectSchema/avroDefinition.ts"
 import { isCollection, itemsOf, type Member, membersOf, memoize, propertiesOf } from "../effectSchema/members.ts"
 
 /** A function that makes a new schema for each level has members without end. */
@@ -21,6 +23,8 @@ const compare = (member: Member, other: Member): boolean => {
   }
   let lacksField = false
   for (const [a, b] of pairs) {
+    // Another type may hold less, as a `float` does.
+    if (a.form !== "struct" && !isDeepStrictEqual(anyAnnotationOf(a.node), anyAnnotationOf(b.node))) return false
     if (hasItems(a)) addPairs(itemsOf(a), itemsOf(b))
     for (const { ast, name } of propertiesOf(a).values()) {
       const property = propertiesOf(b).get(name)

@@ -136,6 +136,14 @@ describe("Avro records of which one only adds optional fields", () => {
     assert.strictEqual(recordOf(codecOf(Old, New), { lines: [{ id: "1", note: "a" }] }), "New")
   })
 
+  it.each<[string, AnySchema, unknown, unknown]>([
+    ["float", Schema.Number, "float", 0.1],
+    ["date", Schema.Date, { type: "int", logicalType: "date" }, new Date(1_700_000_000_123)]
+  ])("refuse a value that the record with fewer fields would round to a %s", (_, field, avro, x) => {
+    const [Old, New] = [named("Old", { x: field.annotate({ avro }) }), named("New", { x: field, note })]
+    assert.include(whyNotEncoded(codecOf(New, Old), { v: { x } }), "fits both New and Old")
+  })
+
   it("keep the record of a decoded value", () => {
     const [codec, hex] = [codecOf(V2, V1), encode(codecOf(V2, named("Unused", { n: String })), { v: { id: "1" } })]
     assert.strictEqual(encode(codec, decode(codec, hex)), hex)
