@@ -1,6 +1,9 @@
 /** What `Codec.standard` stores if a function gets the value before an object does. */
 import { assert, describe, it } from "@effect/vitest"
+import { type } from "arktype"
+import * as v from "valibot"
 import { z } from "zod"
+import { z as z3 } from "zod/v3"
 import { type Change, eachLibrary } from "./libraries.ts"
 import {
   type AnySchema,
@@ -154,4 +157,31 @@ describe("a preprocessor", () => {
     const schema = z.preprocess((it, context) => (context.addIssue({ code: "custom" }), it), priced)
     assert.include((await send(schema, clean)).error, "doesn't fit its schema")
   })
+})
+
+describe.each<[string, AnySchema]>([
+  ["zod 4", z.looseObject({ type: z.string() }).pipe(z.object({ price: z.string() }) as never)],
+  ["zod 3", z3.object({ type: z3.string() }).passthrough().pipe(z3.object({ price: z3.string() }))],
+  ["valibot", v.pipe(v.looseObject({ type: v.string() }), v.object({ price: v.string() }) as never)],
+  ["ArkType", type({ type: "string" }).to({ "+": "delete", price: "string" })]
+])("a loose object of %s that is piped straight into another schema", (_, schema) => {
+  it("stores the keys that either declares", () => assertStored(schema, { type: "a", ...clean }))
+
+  it("fails the send for any other key", () => assertRefused(schema, { type: "a", ...row }, "the key passwordHash"))
+})
+
+it("counts only the member that reads a loose object, and no schema after a transform", async () => {
+  const envelope = z.looseObject({ type: z.string(), id: z.string().default(randomId) })
+  const Event = z.discriminatedUnion("type", [
+    z.object({ type: z.literal("a"), price: z.string() }),
+    z.object({ type: z.literal("b"), passwordHash: z.string() })
+  ]) as never
+  await assertStored(envelope.pipe(Event), { type: "a", ...clean }, { type: "a", ...clean, id: "random" })
+  await assertRefused(envelope.pipe(Event), { type: "a", ...row }, "the key passwordHash")
+  await assertRefused(envelope.transform(same).pipe(Event), { type: "a", ...clean }, "the key price")
+  await assertRefused(
+    envelope.pipe(z.record(z.string(), z.string()) as never),
+    { type: "a", ...clean },
+    "the key price"
+  )
 })

@@ -94,7 +94,7 @@ export const pipeOf = (
   }
   const later = steps.filter(isSchema)
   const front = later.length === 0 ? schema : frontOf(steps.indexOf(later[0]))
-  return { kind: "function", schema, inner: first, later, front }
+  return { kind: "function", schema, inner: first, later, isDirect: isSchema(steps[0]), front }
 }
 
 export const transformOf = (schema: AnySchema, inner: Shape): Shape => pipeOf(schema, inner, ["function"], () => schema)

@@ -92,6 +92,8 @@ export interface FunctionShape extends Runnable {
   readonly inner: Shape
   /** The schemas through which the result passes. */
   readonly later: ReadonlyArray<Shape>
+  /** Whether the first of `later` gets the output of `inner`, without a function between them. */
+  readonly isDirect: boolean
   /** Runs all that comes before the first of `later`. */
   readonly front: AnySchema
 }
