@@ -18,6 +18,7 @@ import type { Codec, MakeOptions, Unsent } from "./model.ts"
 import { isObject } from "./plainData.ts"
 import {
   type Finding,
+  forStored,
   inPart,
   readFindingsOf,
   rulesOf,
@@ -206,6 +207,9 @@ const pairRules = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValueOption
       )
       return { encode, encodeKey, schemaInfo }
     },
+    forStored: rules.some((it) => it?.forStored)
+      ? () => makeKeyValue(forStored(key), forStored(value), options)
+      : undefined,
     takesDefinition: rules.some((it) => it?.takesDefinition),
     writeFaults: () =>
       (["key", "value"] as const).flatMap((part, i) => rules[i]?.writeFaults?.().map((it) => inPart(part, it)) ?? []),

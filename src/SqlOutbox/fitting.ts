@@ -10,6 +10,7 @@ import { onTopic } from "../Codec/doubts.ts"
 import { problemOf } from "../Codec/mismatch.ts"
 import { classCheckOf } from "../Codec/registry/definitionCheck.ts"
 import { absentFieldsOf, hasJavaClasses, payloadSchemaOf } from "../Codec/registry/misreadings.ts"
+import { forStored } from "../Codec/registry/topicRules.ts"
 import { isStored } from "../Codec/registry/topicWriting.ts"
 import { type History, judge, whenToJudge } from "../Codec/registry/verdict.ts"
 import { identityOf } from "../Codec/schemaInfo.ts"
@@ -48,7 +49,7 @@ const encodingAgain = Effect.fnUntraced(function*<A>(topic: string, codec: Codec
     const [{ options: { key, nullKey }, payload, schema }] = yield* encodeAll([value])
     const keys = key === undefined && nullKey === undefined ? undefined : { key, nullKey }
     const again = { payload, schema, options: { ...message.options, ...keys } }
-    // The other part of a pair may have a Standard Schema, whose transforms would run twice.
+    // The application's own codec in a pair may hide a Standard Schema, whose transforms would run twice.
     if (schema?.type !== "KEY_VALUE" || Equal.equals(yield* valueOf(again), value)) return again
     return yield* Effect.fail(
       new Error("the row changes when it is encoded again; give the codec the topic's definition")
@@ -90,8 +91,8 @@ const fitOf = Effect.fnUntraced(
 )
 
 /** A row that is held discards what is known of its schema, so it leaves as soon as the topic has a schema for it. */
-export const makeFitting = Effect.fnUntraced(function*<A>(topic: string, codec: Codec.Codec<A>) {
-  const client = yield* PulsarClient
+export const makeFitting = Effect.fnUntraced(function*<A>(topic: string, given: Codec.Codec<A>) {
+  const [client, codec] = [yield* PulsarClient, forStored(given)]
   const isJudged = whenToJudge(codec) !== "never"
   const known = new Map<string | undefined, Fit>()
   return Effect.fnUntraced(function*(messages: ReadonlyArray<EncodedMessage>) {

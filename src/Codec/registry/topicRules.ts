@@ -98,7 +98,14 @@ export interface TopicRules<A> {
   readonly inUnitsOf?:
     | ((stored: SchemaInfo, versions?: Versions, readers?: Versions) => Writing<A> & Partial<Defined<A>>)
     | undefined
+  /**
+   * The codec for encoding stored messages again, if this one can't write its own output. A Standard Schema only reads, so its values are
+   * then the JSON itself.
+   */
+  readonly forStored?: (() => Rewriting) | undefined
 }
+
+export type Rewriting = Writing<any> & Pick<Codec<any>, "decode">
 
 /** A topic's versions, newest first. One is undefined where it is a pair's part of plain bytes, or no pair. */
 export type Versions = ReadonlyArray<SchemaInfo | undefined>
@@ -115,6 +122,14 @@ export const rulesOf = <A>({ encode }: Writing<A>) => known.get(encode) as Topic
 export const withRules = <C extends Writing<any>>(codec: C, rules: TopicRules<any>): C => {
   known.set(codec.encode, rules)
   return codec
+}
+
+/** A codec with the same schema, which encodes what it decodes. */
+export const forStored = (codec: Codec<any>): Codec<any> => {
+  const rewriting = rulesOf(codec)?.forStored?.()
+  if (rewriting === undefined) return codec
+  const { decode, encode, encodeKey } = rewriting
+  return { ...codec, decode, encode, encodeKey }
 }
 
 /** Why a codec can't read the messages of a writer's schema. An undefined `writer` means plain bytes. */
@@ -145,13 +160,17 @@ export const encodeNeedsTopic = <A>(): Codec<A>["encode"] => () =>
   )
 
 /** Wraps a codec, and carries its `TopicRules` over to the result. */
-export const wrapWithRules = <A, I, C extends Defined<any>>(inner: Codec<A, I>, wrap: (inner: Codec<A, I>) => C): C => {
+export const wrapWithRules = <A, I, C extends Defined<any> & Rewriting>(
+  inner: Codec<A, I>,
+  wrap: (inner: Codec<A, I>) => C
+): C => {
   const rules = rulesOf(inner)
   if (rules === undefined) return wrap(inner)
   return withRules(wrap(inner), {
     ...rules,
     writeBy: (...topic) => wrap({ ...inner, ...rules.writeBy(...topic) }),
     checkedBy: (values) => wrap({ ...inner, ...rules.checkedBy?.(values) }),
-    inUnitsOf: (...topic) => wrap({ ...inner, ...rules.inUnitsOf?.(...topic) })
+    inUnitsOf: (...topic) => wrap({ ...inner, ...rules.inUnitsOf?.(...topic) }),
+    forStored: rules.forStored && (() => wrapWithRules(forStored(inner as Codec<any>), wrap))
   })
 }

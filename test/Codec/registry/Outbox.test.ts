@@ -46,6 +46,7 @@ const at = { x: new Date(1_700_000_000_123) }
 const [dated, inMillis] = [avro(Schema.Date)(), encode(avro(Schema.Date, defined(millis))(), at)]
 const wider = Codec.avro(Schema.Struct({ x: Schema.NullOr(Schema.Date), y: Schema.optionalKey(Schema.String) }))
 const counted = Codec.json(Schema.Struct({ x: Schema.Int }))
+const doubling = Codec.standard(z.number().transform((it) => 2 * it))
 
 describe("a relay", () => {
   test("encodes a time again in the topic's unit", [jsr310.schema], function*() {
@@ -88,17 +89,54 @@ describe("a relay", () => {
 
   const separated = (key: Codec.Codec<any>, value: Codec.Codec<any>) =>
     Codec.keyValue(key, value, { encoding: "separated" })
-  test("converts a separated key, and runs no transform twice", [
+  test("converts a separated key, and runs no transform twice within a codec of the application", [
     separated(under(jsr310.schema), Codec.bytes).schemaInfo!
   ], function*() {
     const { options } = yield* relayed(separated(dated, Codec.bytes), { key: at, value: null })
     assert.strictEqual(toHex(options.key as Uint8Array), inMillis)
-    const doubling = Codec.standard(z.number().transform((it) => 2 * it))
     assert.include(
-      yield* whyHeld(separated(dated, doubling), { key: at, value: 1 }),
+      yield* whyHeld(separated(dated, Codec.make({ ...doubling, encode: (it: number) => doubling.encode(it) })), {
+        key: at,
+        value: 1
+      }),
       "changes when it is encoded again"
     )
   })
+
+  describe.each<[string, Codec.Codec<any>, string]>([
+    ["a transform", doubling, "1"],
+    ["a long integer", Codec.standard(z.unknown()), "1741000000456789123"],
+    [
+      "a key that a new send would be refused for",
+      Codec.nullable(Codec.standard(z.looseObject({ id: z.string() }).transform((it) => it))),
+      `{"id":"1","note":"a"}`
+    ],
+    [
+      "a schema that a new producer would be refused for",
+      Codec.standard(z.preprocess((it) => it, z.object({ id: z.string().default(() => "a") }))),
+      `{"id":"1"}`
+    ]
+  ])("keeps the JSON of a Standard Schema with %s", (_, codec, json) => {
+    test("beside a key that it converts", [separated(under(jsr310.schema), Codec.bytes).schemaInfo!], function*() {
+      const row = { key: at, value: Buffer.from(json) }
+      const { options, payload } = yield* relayed(separated(dated, Codec.bytes), row, separated(dated, codec))
+      assert.deepStrictEqual([toHex(options.key as Uint8Array), Buffer.from(payload!).toString()], [inMillis, json])
+    })
+  })
+
+  const counting = Codec.standard(z.unknown(), {
+    definition: JSON.parse(Buffer.from(counted.schemaInfo!.data).toString())
+  })
+  test(
+    "still checks such JSON by its definition",
+    [separated(under(jsr310.schema), counting).schemaInfo!],
+    function*() {
+      const [writes, relays] = [separated(dated, under(counting.schemaInfo!)), separated(dated, counting)]
+      const rowOf = (json: string) => ({ key: at, value: Buffer.from(json) })
+      assert.strictEqual(String(Buffer.from((yield* relayed(writes, rowOf(`{"x":1}`), relays)).payload!)), `{"x":1}`)
+      assert.include(yield* whyHeld(writes, rowOf(`{"x":0.5}`), relays), "x: a number doesn't fit")
+    }
+  )
 
   test("holds a decimal of another form, until the topic has its schema", [price.schema], function*() {
     const codec = avro(Schema.BigDecimal)()
