@@ -84,12 +84,14 @@ export const withoutCommit =
           ? Effect.void
           : Effect.fail(error))
       // A foreign connection may be in its next transaction by now, which a failed CLOSE would abort.
-      const closeForeign = () => {
-        const next = messages.some(({ isDeclined }) => isDeclined) ? declareLasting : ""
-        return run(`DO ${quoted(`BEGIN IF ${exists(name)} THEN EXECUTE 'CLOSE ${name}'; ${next} END IF; END`)}`)
-      }
+      const closeForeign = (next = "") =>
+        run(`DO ${quoted(`BEGIN IF ${exists(name)} THEN EXECUTE 'CLOSE ${name}'; ${next} END IF; END`)}`)
+      const closeFailed = () => closeForeign(messages.some(({ isDeclined }) => isDeclined) ? declareLasting : "")
       const guarded = foreignTransactionIn(sql, fiber.context) === undefined
         ? Effect.tap(Effect.catchIf(handler, isOfGuard, () => refusal(advice)), closeOwn)
-        : Effect.tap(Effect.tapCause(handler, () => Effect.ignore(Effect.andThen(forget, closeForeign))), closeForeign)
+        : Effect.tap(
+          Effect.tapCause(handler, () => Effect.ignore(Effect.andThen(forget, closeFailed))),
+          () => closeForeign()
+        )
       return Effect.ensuring(Effect.andThen(run(declare(name)), guarded), Effect.sync(() => freeNames.push(name)))
     })

@@ -63,6 +63,26 @@ besidePostgres("an inbox's handler", (suite) => {
       assert.deepStrictEqual(handled.filter((it) => it.startsWith("n")), ["n1#0", "nack#1", "n3#0"])
     })
 
+    describe("that acknowledges the other messages of a group itself", () => {
+      const handledWith = Effect.fnUntraced(function*(setting: Omit<Setting, "loop">) {
+        const decline = decliningOnce()
+        const afterWrite: AfterWrite = (message, tools) => decline(message, tools) ?? tools.consumer.ack(message)
+        const { outcome, sendAll } = yield* startWorker(suite, start, { ...setting, loop: "runBatches", afterWrite })
+        yield* sendAll(["n1", "nack", "n3"])
+        return (yield* outcome).handled
+      })
+
+      test("keeps their writes, and none of the declined message", function*(_, databaseUrl) {
+        assert.deepStrictEqual(yield* handledWith({ databaseUrl }), ["n1#0", "n3#0", "nack#1"])
+      })
+
+      for (const option of ["isJoined", "poolMessages"]) {
+        test(`keeps their writes with ${option}, and gets the declined message again`, function*(_, databaseUrl) {
+          assert.includeMembers(yield* handledWith({ databaseUrl, [option]: true }), ["n1#0", "n3#0", "nack#1"])
+        })
+      }
+    })
+
     test("gets its other messages handled while one is always declined", function*(sql, databaseUrl) {
       const afterWrite: AfterWrite = (message, tools) =>
         message.value === "nack" ? ways["nack"](message, tools) : undefined

@@ -17,7 +17,7 @@ type Text = Message.Message<string>
 
 /** What both APIs call alike. Each call gives an Effect or a promise. */
 export interface Tools {
-  readonly consumer: Record<"nack" | "deadLetter" | "reconsumeLater", (...args: Array<any>) => unknown>
+  readonly consumer: Record<"ack" | "nack" | "deadLetter" | "reconsumeLater", (...args: Array<any>) => unknown>
   /** Both send to the worker's own topic. */
   readonly send: (value: string, options: Producer.SendOptions) => unknown
   readonly sendByOutbox: Tools["send"]
@@ -31,6 +31,7 @@ export interface Setting {
   readonly type?: Consumer.SubscriptionType
   /** Default 1, so that a message's second failure makes a dead letter. */
   readonly maxRedeliverCount?: number
+  readonly poolMessages?: boolean
   readonly id?: ((message: Text) => string) | undefined
   readonly beforeWrite?: (message: Text) => void
   /** The handler awaits the result. */
@@ -112,9 +113,10 @@ export const startWorker = Effect.fnUntraced(function*({ api, broker }: Suite, s
   const [letterTopic, retryTopic] = [Topic.make(`${topic.name}-letters`, { codec: topic.codec }), `${topic.name}-later`]
   const letters = yield* Consumer.make({ topic: letterTopic, subscription: "s" })
   const producer = yield* Producer.make({ topic })
-  const { maxRedeliverCount = 1, type = "keyShared" } = setting
+  const { maxRedeliverCount = 1, poolMessages, type = "keyShared" } = setting
   const deadLetter = { topic: letterTopic.name, maxRedeliverCount, ...(type === "shared" && { retryTopic }) }
-  const lines = yield* start(setting, { topic, subscription: "s", type, nackDelay: 50, deadLetter }, broker.serviceUrl)
+  const options = { topic, subscription: "s", type, nackDelay: 50, deadLetter, poolMessages }
+  const lines = yield* start(setting, options, broker.serviceUrl)
   const backlog = async () =>
     await api.backlog(topic.name, "s") + (type === "shared" ? await api.backlog(retryTopic, "s") : 0)
   /** The key of a value is its first letter. */
