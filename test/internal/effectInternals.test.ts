@@ -8,9 +8,11 @@ import { fillsAbsent, membersOf, propertiesOf } from "../../src/Codec/effectSche
 import {
   builtInNameOf,
   copy,
+  hasChildren,
   immediateExit,
   isClass,
   isEffect,
+  moveChildren,
   serverRequestTypeId,
   serviceKeys,
   setUnsafe,
@@ -54,6 +56,17 @@ describe("src/internal/effectInternals.ts still fits this version of Effect", ()
     const unknown = { args: [() => {}], "~effect/Effect/evaluate": () => "evaluated" }
     const { context } = watchingPromises(Tracer.nativeTracer, () => assert.fail())
     assert.strictEqual(context!(unknown, Effect.runFork(Effect.void)), "evaluated")
+  })
+
+  it("moveChildren: a fiber keeps its children in a set, and interrupts those at its end", () => {
+    const [from, to] = [Effect.andThen(Effect.forkChild(Effect.never), Effect.never), Effect.never]
+      .map((effect) => Effect.runFork(effect))
+    assert.deepStrictEqual([from, to].map(hasChildren), [true, false])
+    moveChildren(from, to)
+    from.interruptUnsafe()
+    assert.deepStrictEqual([from, to].map(hasChildren), [false, true])
+    to.interruptUnsafe()
+    assert.isFalse(hasChildren(to))
   })
 
   it("setUnsafe: a Ref keeps its value in a MutableRef", () => {

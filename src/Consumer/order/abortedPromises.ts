@@ -41,10 +41,13 @@ export class AbortedPromises {
     for (const message of messages) {
       const ticket = attempts.ticketIfLate(message) ?? places.ticketOf(message.received, message.batchIndex)
       if (ticket?.lane === undefined) continue
-      const hasLimit = timeoutMillis !== undefined || ticket.session.settings.ackTimeoutOf !== undefined
+      const ackTimeout = ticket.session.settings.ackTimeoutOf?.(message.received.highestCount)
+      const hasLimit = timeoutMillis !== undefined || ackTimeout !== undefined
+      // After its own timeout a message has had its time, but a withdrawn one may have had none of it.
+      const unused = isWithdrawn(message) ? ackTimeout ?? 0 : 0
       ended ??= !hasLimit && messages.some(isWithdrawn)
         ? this.settled(running, ticket)
-        : this.settledOrAbandoned(running, ticket, Math.max(minute, timeoutMillis ?? 0))
+        : this.settledOrAbandoned(running, ticket, Math.max(minute, timeoutMillis ?? 0, unused))
       attempts.awaitPromise(message, ticket, ended, () => ticket.isOver ? places.finish(ticket) : places.offer(ticket))
     }
   }
@@ -56,7 +59,7 @@ export class AbortedPromises {
 
   private settled(running: PromiseLike<unknown>, ticket: Ticket): Promise<void> {
     const advice =
-      "so it keeps its key and its worker until its promise settles; pass its signal to what it awaits, and " +
+      "so it keeps its key and its worker until its promise settles; let that promise reject when its signal aborts, or " +
       "limit it with Effect.timeout (with promises, the option timeout)"
     return this.watch(running, minute, () => warning("handler_stalled", ticket, minute, advice))
   }

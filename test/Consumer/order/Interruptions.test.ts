@@ -139,6 +139,49 @@ it.effect("a loop that replaces a stopped one waits for the promise too", () =>
     same(staged.log(), "+a1 -a1 +a1 -a1 +a2 -a2")
   }))
 
+it.effect("an ackTimeout above a minute applies in place of the minute", () =>
+  Effect.gen(function*() {
+    const staged = yield* start(75_000)
+    staged.send("a1", "a2")
+    yield* Effect.forkScoped((yield* staged.consume({ ackTimeout: "10 minutes" })).run(staged.saving))
+    yield* Effect.all([after(1000, 4), staged.unload, after(80_000, 40)])
+    same(staged.log(), "+a1 -a1 +a1 -a1 +a2 -a2")
+  }))
+
+it.effect("a promise that only the handler's interrupted child could settle keeps its key for a minute", () =>
+  Effect.gen(function*() {
+    const staged = yield* start(0)
+    staged.send("a1")
+    const upload = Effect.suspend(() => {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const feed = Effect.forkChild(Effect.delay(Effect.sync(resolve), 5000))
+      return Effect.andThen(feed, Effect.promise(() => promise))
+    })
+    yield* Effect.forkScoped((yield* staged.consume()).run(() => upload))
+    yield* Effect.all([after(1000, 4), staged.unload, after(70_000, 35)])
+    same(staged.backlog(), 0)
+  }))
+
+it.effect("the child of an earlier handler goes on until the loop ends, and holds no later message's key", () =>
+  Effect.gen(function*() {
+    const staged = yield* start(5000)
+    staged.send("a1", "b1")
+    const events: Array<string> = []
+    const child = Effect.all([
+      Effect.delay(Effect.sync(() => events.push("mail")), 10_000),
+      Effect.promise(() => new Promise(() => {}))
+    ], { concurrency: 2 }).pipe(Effect.onInterrupt(() => Effect.sync(() => events.push("interrupted"))))
+    const loop = yield* Effect.forkScoped(
+      (yield* staged.consume()).run((message) =>
+        message.value === "a1" ? Effect.asVoid(Effect.forkChild(child)) : staged.saving(message)
+      )
+    )
+    yield* Effect.all([after(1000, 4), staged.unload, after(10_000, 20)])
+    same([staged.log(), events], ["+b1 -b1 +b1 -b1", ["mail"]])
+    yield* Fiber.interrupt(loop)
+    same(events, ["mail", "interrupted"])
+  }))
+
 describe("nothing waits", () => {
   it.effect("for a promise that the handler's own timeout has left", () =>
     Effect.gen(function*() {
