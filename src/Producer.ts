@@ -9,6 +9,7 @@ import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
 import * as Supervisor from "./Client/sessions/supervisor.ts"
 import { type Configurable, readConfigs } from "./options/configurable.ts"
+import { asSend, unopened } from "./Producer/forwarding/callersSends.ts"
 import type { MultiOptions, MultiProducer } from "./Producer/multi/multiProducer.ts"
 import { openMulti } from "./Producer/multi/open.ts"
 import { openProducer } from "./Producer/open.ts"
@@ -80,7 +81,7 @@ export const make = <A, Read = A>(
   options: Options<A, Read>
 ): Effect.Effect<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   PulsarClient.use(({ internals }) =>
-    Effect.flatMap(internals.throttle.start, () => Supervisor.allOrNothing(makeAll(options)))
+    asSend(unopened, Effect.flatMap(internals.throttle.start, () => Supervisor.allOrNothing(makeAll(options))))
   )
 
 const makeAll = Effect.fnUntraced(function*<A>(given: Options<A, any>) {

@@ -18,6 +18,7 @@ import { withoutCredentials } from "../internal/errors/errorText.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { useRunDetached } from "../internal/runDetached.ts"
 import { requireEffect } from "../internal/userResult.ts"
+import { asSend, silentMillis } from "../Producer/forwarding/callersSends.ts"
 import { warnOfStall } from "../Warnings/stalledStream.ts"
 import { type Content, parse } from "./content.ts"
 import { ClaimStoreError, isStoreOutage, type StoreError } from "./errors.ts"
@@ -95,8 +96,19 @@ class OwnQueue extends Places {
 
 const ownQueues = new WeakMap<Store, { readonly up: OwnQueue; readonly down: OwnQueue }>()
 
+/** Tells the handler that makes a call of an application's store when that call has lasted long. */
+const awaited = <A, E, R>(call: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
+  Clock.clockWith((clock) => {
+    const since = monotonicMillis(clock)
+    return asSend({
+      get awaitsServer() {
+        return monotonicMillis(clock) - since >= silentMillis
+      }
+    }, call)
+  })
+
 const inTime = <A, E, R>(call: Call, effect: Effect.Effect<A, E, R>): Effect.Effect<A, E | ClaimStoreError, R> =>
-  Effect.timeoutOrElse(effect, { duration: call.timeout, orElse: () => Effect.fail(tookTooLong(call)) })
+  awaited(Effect.timeoutOrElse(effect, { duration: call.timeout, orElse: () => Effect.fail(tookTooLong(call)) }))
 
 /** Runs a call of an application's store at its turn, and within its time limit from then on. */
 const inTurn = <A, E, R>(
@@ -130,7 +142,7 @@ const inTurn = <A, E, R>(
       (place) => Effect.flatMap(place.turn.await, (isTurn) => isTurn ? run(place) : Effect.fail(dismissed())),
       (place) => Effect.sync(() => queue.leave(place, sign))
     )
-  })
+  }).pipe(awaited)
 
 /** Runs a store operation in a detached fiber, and passes the fiber to `use`. Defects become store errors. */
 const start = <A, E, R, B, E2, R2>(

@@ -14,6 +14,7 @@ import * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import * as Stream from "effect/Stream"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import { asSend, silentMillis, type Target } from "../Producer/forwarding/callersSends.ts"
 import { type Bounds, type Place, Places, type Sign } from "./places.ts"
 
 /** The claim check's `timeout`. A store that is called directly has its own default. */
@@ -93,7 +94,7 @@ export class Transfers {
         () => Effect.provideService(work, CurrentCall, call),
         () => Effect.sync(() => this.unlink(call))
       )
-      return watched(linked, () => call.millisLeft(), onLate)
+      return asSend(call, watched(linked, () => call.millisLeft(), onLate))
     })
   }
 
@@ -114,7 +115,7 @@ export class Transfers {
 /** With so many bytes in socket buffers, a call gets nearly another timeout. It still fails within two on a dead store. */
 const buffered = { bytes: 512 * 1024, timeouts: 0.9 }
 
-class Call {
+class Call implements Target {
   older: Call | undefined
   newer: Call | undefined
   movedAt = -Infinity
@@ -153,6 +154,11 @@ class Call {
   /** Takes a wait for a place out of the silence, as far as the store has worked meanwhile. */
   waited(millis: number): void {
     this.since = Math.max(this.since, Math.min(Math.max(this.since, this.movedAt) + millis, this.transfers.movedAt))
+  }
+
+  get awaitsServer(): boolean {
+    if (this.isWaitingForSource) return false
+    return this.lastFailure !== undefined || this.now() - Math.max(this.since, this.progressAt()) >= silentMillis
   }
 
   millisLeft(): number {

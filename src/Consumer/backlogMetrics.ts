@@ -22,7 +22,7 @@ const budgetUsed = gauge("pulsar_consumer_budget_used_ratio", "The share of maxR
 const stopped = gauge("pulsar_consumer_stopped_partitions", "Partitions that a pile-up of failed messages has stopped")
 const paused = gauge(
   "pulsar_consumer_paused_topics",
-  "Topics that a handler has paused, until one of their calls passes"
+  "Topics that a handler has paused, until one of their calls passes, and those that wait for their retries"
 )
 const stuck = gauge("pulsar_consumer_stuck_topic", "Above zero while this topic is paused, or has a stopped partition")
 const firstAttemptSeconds = Metric.histogram("pulsar_consumer_first_attempt_age_seconds", {

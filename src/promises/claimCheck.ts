@@ -1,12 +1,14 @@
 /**
  * Claim checks with promises: a large value is written to a store, and the message carries only its key.
  */
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import * as Core from "../ClaimCheck.ts"
 import { ClaimCheckStore, layerFileSystem } from "../ClaimCheckStore.ts"
 import type { Codec } from "../Codec.ts"
 import * as O from "../options/rules.ts"
+import { CurrentCaller } from "../Producer/forwarding/callersSends.ts"
 import { invalidConfig } from "../PulsarError.ts"
 import type * as S3 from "../S3ClaimStore.ts"
 import { rejection } from "./callerStack.ts"
@@ -14,6 +16,7 @@ import { type BuiltInStore, type Store, toEffectStore, toPlainStore } from "./cl
 import { nodeFiles } from "./files.ts"
 import { consoleContext } from "./logging.ts"
 import { fromAsync } from "./userCode.ts"
+import { currentCaller } from "./workerContexts.ts"
 
 export {
   ClaimDigestError,
@@ -61,7 +64,8 @@ export const getStream = (
   return {
     // A generator's `return` would wait for the piece that a silent store owes.
     [Symbol.asyncIterator]: () => {
-      const source = Stream.toAsyncIterableWith(pieces, consoleContext())[Symbol.asyncIterator]()
+      const context = Context.add(consoleContext(), CurrentCaller, currentCaller()?.ofPresentCall)
+      const source = Stream.toAsyncIterableWith(pieces, context)[Symbol.asyncIterator]()
       return { ...source, next: () => source.next().catch(rejection) }
     }
   }

@@ -30,7 +30,10 @@ export const contextOfWorker = (fiber: Fiber.Fiber<unknown, unknown>, ofLoop: As
   return context
 }
 
-/** Called when a worker gives a call up. That handler may go on, and its further sends must not count for the worker's next call. */
+/**
+ * Called when a call fails or is given up. That handler or a timer of an earlier one may go on, and their further sends must not excuse
+ * the worker's next call.
+ */
 export const leaveContextOfWorker = (fiber: Fiber.Fiber<unknown, unknown>): void => {
   const caller = fiber.getRef(CurrentCaller)!
   const known = contexts.get(caller)

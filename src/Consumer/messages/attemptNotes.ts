@@ -6,12 +6,17 @@ import type { PulsarError } from "../../PulsarError.ts"
 
 /** Why one of the client's own wrappers of a handler asks for a pause, should the call fail. */
 export type PauseNote =
-  /** An inbox could not record the message in its database, so it has not called the handler. */
-  | { readonly _tag: "NoDatabase" }
-  /** One of the call's sends was waiting for its broker when the call failed. */
-  | { readonly _tag: "WaitingSend" }
-  /** The option `retry` wants another call after this pause. */
-  | { readonly _tag: "Retry"; readonly millis: number }
+  & (
+    /** An inbox could not record the message in its database, so it has not called the handler. */
+    | { readonly _tag: "NoDatabase" }
+    /** The option `retry` wants another call after this pause. */
+    | { readonly _tag: "Retry"; readonly millis: number }
+    | { readonly _tag?: undefined }
+  )
+  & {
+    /** Whether one of the call's sends was waiting for its broker when the call failed. */
+    readonly hadWaitingSend?: true
+  }
 
 interface AttemptNotes {
   pause?: PauseNote | undefined

@@ -241,7 +241,9 @@ export class LoopSource implements Source, Taker {
   private peekNew(own: TopicPlaces<Ticket>): Undecoded | undefined {
     const { deps: { holds: { places } }, settings: { keepsBatches } } = this
     const { queue: topic } = own
-    if (!this.takesNew(own)) return undefined
+    if (!this.takesNew(own)) {
+      return void this.deps.holds.stuck.note(own, topic.name, "paused", () => !this.takesNew(own) && topic.hasMore)
+    }
     for (let message; (message = this.queued = topic.peek(this.isWanted)) !== undefined;) {
       if (!this.isOrdered || !canHold(message)) return message
       if (keepsBatches && message.received.batchSize > 1) {

@@ -94,7 +94,7 @@ export class MessageQueue {
 
   private readonly newPart = (session: Session): PartQueue => {
     const name = this.takesTurns ? session.settings.baseTopic : ""
-    return new PartQueue(session, this.topics.getOrInsertComputed(name, () => new TopicQueue(this.turns)))
+    return new PartQueue(session, this.topics.getOrInsertComputed(name, () => new TopicQueue(name, this.turns)))
   }
 
   /** Called when a session has closed. Its topic stays while it has another session, or a handler still has one of its keys. */

@@ -51,6 +51,8 @@ const laterFirst = (a: Undecoded, b: Undecoded): number => turnOf(b) - turnOf(a)
 const isCurrent = ({ items, left, part }: Arrival): boolean => left > 0 && items === part.items
 
 export class TopicQueue extends Turner {
+  /** Empty if the topics take no turns, and so share this queue. */
+  readonly name: string
   /** How many items are queued. A batch is one. */
   size = 0
   /** How many of its messages have a ticket. They may start too, although they have left the queue. `Places` writes it. */
@@ -69,8 +71,9 @@ export class TopicQueue extends Turner {
   private returned: Array<Undecoded> = []
   private isSorted = true
 
-  constructor(turns: Turns<TopicQueue>) {
+  constructor(name: string, turns: Turns<TopicQueue>) {
     super()
+    this.name = name
     this.turns = turns
   }
 

@@ -1,18 +1,26 @@
 /**
  * Lets a send tell the call of a handler that has made it. A call that fails while such a send waits for its broker is not its message's
- * fault, although no error of the send has reached it.
+ * fault, although no error of the send has reached it. A producer's opening and a call of a claim store count as sends.
  */
+import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
 import { immediateExit } from "../../internal/effectInternals.ts"
+import { isProducerOutage } from "./outageErrors.ts"
 
 /** Where a send goes. */
 export interface Target {
-  /** Whether it lacks its connection, or its broker's answer, at this moment. */
-  readonly awaitsBroker: boolean
+  /** Whether it lacks its connection, or the answer of its broker or store, at this moment. */
+  readonly awaitsServer: boolean
 }
+
+/** Stands for each producer that isn't open yet. */
+export const unopened: Target = { awaitsServer: true }
+
+/** A sound broker or store answers in a small part of this time. */
+export const silentMillis = 1000
 
 type Resume<A, E> = (rest: Effect.Effect<A, E>) => void
 
@@ -20,19 +28,31 @@ type Resume<A, E> = (rest: Effect.Effect<A, E>) => void
 export class OpenSends {
   /** With the number of sends to each. */
   private targets: Map<Target, number> | undefined
+  /** Those whose last send has failed for an outage. The call may be pausing before it repeats that send. */
+  private down: Set<Target> | undefined
 
-  get awaitBroker(): boolean {
-    return this.targets?.keys().some(({ awaitsBroker }) => awaitsBroker) === true
+  get awaitServer(): boolean {
+    return (this.down?.size ?? 0) > 0 || this.targets?.keys().some(({ awaitsServer }) => awaitsServer) === true
   }
 
   /** Counts a send from now until the effect has its result. */
-  during<A, E>(target: Target, rest: Effect.Effect<A, E>): Effect.Effect<A, E> {
-    if (immediateExit(rest) !== undefined) return rest
+  during<A, E, R>(target: Target, rest: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> {
+    const immediate = immediateExit(rest as Effect.Effect<A, E>)
+    if (immediate !== undefined) return this.onResult(target, immediate)
     this.count(target, 1)
     return Effect.onExit(rest, (exit) => {
-      if (!Exit.hasInterrupts(exit)) this.count(target, -1)
+      if (!Exit.hasInterrupts(exit)) {
+        this.count(target, -1)
+        this.onResult(target, exit)
+      }
       return Effect.void
     })
+  }
+
+  private onResult<A, E>(target: Target, exit: Exit.Exit<A, E>): Exit.Exit<A, E> {
+    if (exit._tag === "Failure" && isProducerOutage(Cause.squash(exit.cause))) (this.down ??= new Set()).add(target)
+    else this.down?.delete(target)
+    return exit
   }
 
   /** Like `during`, for a send that calls back with its result, or with the effect that finishes it. */
@@ -85,3 +105,7 @@ export const CurrentCaller = Context.Reference<Caller | undefined>("effect-pulsa
 /** Undefined outside a handler. */
 export const sendsOf = (fiber: Fiber.Fiber<unknown, unknown>): OpenSends | undefined =>
   fiber.getRef(CurrentCaller)?.sends
+
+/** Counts an effect as a send of the handler that runs it, if one does. */
+export const asSend = <A, E, R>(target: Target, effect: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
+  Effect.withFiber((fiber) => sendsOf(fiber)?.during(target, effect) ?? effect)

@@ -25,7 +25,7 @@ import * as O from "../../options/rules.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction } from "../../Transaction/openTransaction.ts"
-import { type OpenSends, sendsOf, type Target } from "../forwarding/callersSends.ts"
+import { type OpenSends, sendsOf, unopened } from "../forwarding/callersSends.ts"
 import { firstFailure, openProducer } from "../open.ts"
 import {
   checkStore,
@@ -74,9 +74,6 @@ const rules = O.struct<MultiOptions<unknown>>()({
   maxOpen: O.withDefault(O.integer(1), 1000),
   idleTimeout: O.withDefault(O.positiveDuration, "5 minutes")
 })
-
-/** Stands for each topic whose producer isn't open yet. */
-const unopened: Target = { awaitsBroker: true }
 
 const closedError = (topic?: string) => PulsarError.alreadyClosed("send", "the producer is closed", topic)
 

@@ -53,7 +53,7 @@ const requireMessages = (messages: unknown): void => {
  *
  * A handler that declines a message with `nack`, `reconsumeLater` or `deadLetter` commits nothing. If its group has other messages, or if
  * you use `join`, the call then rejects with a `NotAllowedError`. `run` and `runBatches` don't pass that to `onFailure`, and handle the other
- * messages again without using an attempt.
+ * messages again without using an attempt. Leave acknowledgements to the loop: docs/guarantees.md says what an `ack` in the handler risks.
  *
  * If the inbox's own SQL fails before the handler is called, as on a database that is down or read-only, the action `"nack"` means `"outage"`.
  * So the messages wait without using attempts, and `maxRedeliverCount` makes no dead letter of them. A failure after the handler began uses

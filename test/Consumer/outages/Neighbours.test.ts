@@ -1,11 +1,13 @@
 /** What a paused message does to the messages beside it. */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Effect, Fiber } from "effect"
+import { vi } from "vitest"
 import * as PulsarError from "../../../src/PulsarError.ts"
+import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { attempt, promiseClient, texts } from "../../guarantees/receivingWays.ts"
 import { logs } from "../../support/logs.ts"
 import { topicName } from "../../support/memoryClient.ts"
-import { numberOf, ownRegistry } from "../../support/metrics.ts"
+import { numberOf, ownRegistry, states } from "../../support/metrics.ts"
 import { after, keyed } from "../order/support.ts"
 import { backlogOn, deadLetter, lettersOn, loops, start, types } from "./support.ts"
 
@@ -60,7 +62,7 @@ describe("the option retry without an ordering", () => {
         deadLetter: { topic: "dead", maxRedeliverCount: 1 }
       })
     )
-    return { ...staged, consumer }
+    return { ...staged, client, consumer }
   })
 
   it.effect.each(["run", "runBatches"] as const)(
@@ -91,7 +93,7 @@ describe("the option retry without an ordering", () => {
 
   it.effect("slows only the topic that fails, and a shutdown waits for no pause", () =>
     Effect.gen(function*() {
-      const { broker, consumer, send } = yield* subscribe(["t", "other"])
+      const { broker, client, consumer, send } = yield* subscribe(["t", "other"])
       send(...named(10, "bad"))
       const calls: Array<string> = []
       const stop = new AbortController()
@@ -106,9 +108,36 @@ describe("the option retry without an ordering", () => {
       yield* after(1000)
       // The third began while only one had paused.
       same(calls, [...named(3, "bad"), ...named(5, "good")])
+      const metrics = yield* attempt(() => client.metrics())
+      assert.match(metrics, /^pulsar_consumer_stuck_topic{.*default\/t".*reason="paused".*} 1$/m)
       stop.abort()
       yield* Fiber.join(running)
     }))
+
+  it.effect.each(["fails", "waits beyond the time limit"])(
+    "doesn't slow a topic for a send that %s",
+    (how) =>
+      Effect.gen(function*() {
+        const { consumer, send } = yield* subscribe(["t"])
+        const target = yield* TestBroker.make({ transport: "memory" })
+        const client = yield* promiseClient(target)
+        const sendTimeout = how === "fails" ? 50 : 30_000
+        const producer = yield* attempt(() => client.createProducer({ topic: texts("out"), sendTimeout }))
+        yield* target.stop
+        send(...named(10, "bad"), "z-good")
+        const done: Array<string> = []
+        yield* Effect.forkScoped(attempt(() =>
+          consumer.run(async ({ value }) => {
+            if (value.endsWith("bad")) await producer.send(value)
+            done.push(value)
+          }, { concurrency: 2, retry: { times: 3, min: "1 minute" }, timeout: 100 })
+        ))
+        yield* after(2000, 40)
+        same(done, ["z-good"])
+        yield* target.start
+        yield* after(120_000, 60)
+      })
+  )
 })
 
 describe("a send's outage on Shared", () => {
@@ -188,3 +217,23 @@ it.effect("a rate limit that keeps the budget full is logged once in five minute
     yield* after(60_000, 30)
     same(warnings(), 2)
   }))
+
+it.effect("reading the metrics visits each held message a few times, however many partitions there are", () =>
+  Effect.gen(function*() {
+    const { broker, consume } = yield* keyed()
+    broker.createPartitionedTopic("many", 40)
+    for (const [i, key] of named(200, "bad").entries()) {
+      broker.publishRaw(`many-partition-${i % 40}`, { partitionKey: key }, key)
+    }
+    const consumer = yield* consume({ topic: texts("many") })
+    yield* start(consumer, "run", () => "503", { onFailure: () => ({ retryAfter: "1 hour" }) })
+    yield* after(1000, 5)
+    const spy = vi.spyOn(Set.prototype, Symbol.iterator)
+    const all = yield* states("pulsar_consumer_held_keys")
+    const sets = spy.mock.contexts as Array<Set<unknown>>
+    const visits = sets.reduce((sum, { size }) => sum + size, 0)
+    spy.mockRestore()
+    same(all.reduce((sum, { value }) => sum + Number(value), 0), 200)
+    assert.isAtLeast(visits, 200)
+    assert.isAtMost(visits, 20 * 200)
+  }).pipe(ownRegistry))

@@ -1,7 +1,11 @@
 /** An outage of the client's own parts uses no attempt, however it reaches the loop. */
 import { assert, describe, it } from "@effect/vitest"
-import { Data, Effect, Stream } from "effect"
+import { Data, Duration, Effect, Schedule, Stream } from "effect"
+import { AsyncResource } from "node:async_hooks"
 import * as ClaimCheck from "../../../src/ClaimCheck.ts"
+import * as Content from "../../../src/ClaimCheck/content.ts"
+import * as Framing from "../../../src/ClaimCheck/framing.ts"
+import { withQueues } from "../../../src/ClaimCheck/storeCalls.ts"
 import * as ClaimCheckStore from "../../../src/ClaimCheckStore.ts"
 import * as Codec from "../../../src/Codec.ts"
 import * as Producer from "../../../src/Producer.ts"
@@ -39,6 +43,18 @@ const sends: Record<string, Sends> = {
   sendStream: Effect.map(
     Producer.make({ topic: out }),
     (producer) => (value) => producer.sendStream(Stream.make(Buffer.from(value)), { length: value.length })
+  ),
+  "a send under Effect.retry": Effect.map(
+    Producer.make({ topic: out, sendTimeout: 100 }),
+    (producer) => (value) => Effect.retry(producer.send(value), Schedule.spaced("1 minute"))
+  ),
+  "a producer that the handler opens": Effect.map(
+    PulsarClient,
+    (client) => (value) =>
+      Effect.flatMap(Producer.make({ topic: out }), (producer) => producer.send(value)).pipe(
+        Effect.scoped,
+        Effect.provideService(PulsarClient, client)
+      )
   ),
   "a producer for many topics": Effect.map(
     Producer.makeMulti({ codec: Codec.string }),
@@ -103,6 +119,64 @@ describe("a handler's time limit", () => {
         same([lettersOn(broker), backlogOn(broker), counts], [0, 0, new Set([3])])
       })
   )
+
+  const ofSilentStore = ["the application's", "the package's"].flatMap((kind) =>
+    ["send", "getStream"].map((way) => ({ kind, way }))
+  )
+
+  it.effect.each(ofSilentStore)(
+    "uses no attempt if $way waits for $kind claim store",
+    ({ kind, way }) =>
+      Effect.gen(function*() {
+        const { broker, client, consume, send } = yield* withTarget()
+        let isDown = true
+        const bytes = Buffer.from("value")
+        const answer = <A>(value: A) => Effect.suspend(() => isDown ? Effect.never : Effect.succeed(value))
+        const own = ClaimCheckStore.make({
+          put: () => answer(undefined),
+          get: () => answer(bytes),
+          has: () => answer(false),
+          remove: () => answer(undefined)
+        })
+        const limits = { maxRequests: 8, maxBytes: Infinity, firstRequests: 1, isBuffered: false }
+        const store = kind === "the package's" ? withQueues(own, { ...limits, timeout: Duration.minutes(1) }) : own
+        const topic = Topic.make("out", { codec: ClaimCheck.wrap(Codec.string, { store, threshold: 1 }) })
+        const producer = yield* Effect.provideService(Producer.make({ topic }), PulsarClient, client)
+        const claim = Framing.claim(Content.keyOf(yield* Content.of(bytes)))
+        const work: Effect.Effect<unknown, unknown> = way === "send"
+          ? producer.send("value")
+          : Effect.provideService(Stream.runDrain(ClaimCheck.getStream(claim)), ClaimCheckStore.ClaimCheckStore, store)
+        send(...orders)
+        const consumer = yield* consume(options)
+        yield* Effect.forkScoped(consumer.run(() => Effect.timeout(work, "8 seconds"), { concurrency: 3 }))
+        yield* after(25_000, 50)
+        isDown = false
+        yield* after(90_000, 90)
+        same([lettersOn(broker), backlogOn(broker)], [0, 0])
+      })
+  )
+
+  it.effect("with promises, uses attempts although a timer of an earlier call makes sends that wait", () =>
+    Effect.gen(function*() {
+      const { broker, send, target } = yield* withTarget()
+      const [source, sink] = [yield* promiseClient(broker), yield* promiseClient(target)]
+      const producer = yield* attempt(() => sink.createProducer({ topic: out }))
+      const consumer = yield* attempt(() => source.subscribe({ topic: texts("t"), subscription: "s", ...options }))
+      yield* target.stop
+      send("a1", "b1")
+      let tick: (() => unknown) | undefined
+      yield* Effect.forkScoped(attempt(() =>
+        consumer.run(() => {
+          if (tick === undefined) return void (tick = AsyncResource.bind(() => producer.send("x").catch(() => {})))
+          tick()
+          throw new TypeError("bad")
+        })
+      ))
+      yield* after(10_000, 20)
+      same(lettersOn(broker), 1)
+      yield* target.start
+      yield* after(60_000, 60)
+    }))
 
   it.effect("uses attempts if only another call's send waits, or its own has had its receipt", () =>
     Effect.gen(function*() {
