@@ -2,9 +2,12 @@
  * Plays seeded random histories of keys that fail (test/order), and judges their order:
  *
  *     npm run verify -- order -- [--on memory|3.0.7|4.0.8|4.2.4|5.0.2]... [--first SEED] [--histories N] [--at-once 16] [--kills 1]
+ *       [--tenants]
  *
  * By default, 1,000 histories run on TestBroker and a simulated clock, and 40 on each of the four versions. Then each real broker is
  * killed amid 16 further histories. On 3.0.7 the ordered histories are Exclusive, because that version can hand a key over out of order.
+ *
+ * Four seeds in ten have several topics, as half of the first 40 do. `--tenants` plays only those.
  *
  * A failure prints its seed and the history of one key. On TestBroker a seed repeats its history. On Pulsar it repeats the inputs, but not
  * the timing. The faults of test/order/expectedFailures.ts are only counted.
@@ -12,6 +15,7 @@
  */
 import { parseArgs } from "node:util"
 import { checkOnPulsar, checkOnTestBroker, historyOnPulsar, type Verdict } from "../../test/order/check.ts"
+import { hasTenants } from "../../test/order/draw/setUp.ts"
 import { expectedFailures } from "../../test/order/expectedFailures.ts"
 import { type RunningBroker, startBroker } from "../../test/pulsar/broker.ts"
 import { parseVersion } from "../../test/pulsar/versions.ts"
@@ -19,10 +23,11 @@ import { parseVersion } from "../../test/pulsar/versions.ts"
 const { values } = parseArgs({
   options: {
     "on": { type: "string", multiple: true, default: ["memory", "3.0.7", "4.0.8", "4.2.4", "5.0.2"] },
-    "first": { type: "string", default: "0" },
+    "first": { type: "string", default: "20" },
     "histories": { type: "string" },
     "at-once": { type: "string", default: "16" },
-    "kills": { type: "string", default: "1" }
+    "kills": { type: "string", default: "1" },
+    "tenants": { type: "boolean", default: false }
   }
 })
 
@@ -67,8 +72,11 @@ const playAll = async (
   return verdicts
 }
 
-const seedsFor = (usual: number) =>
-  Array.from({ length: Number(values.histories ?? usual) }, (_, i) => Number(values.first) + i).values()
+function* allSeeds() {
+  for (let seed = Number(values.first);; seed++) if (!values.tenants || hasTenants(seed)) yield seed
+}
+
+const seedsFor = (usual: number) => allSeeds().take(Number(values.histories ?? usual))
 
 /** The broker is killed when each of the histories has reached its crash, so that none is amid a send. */
 const playWithKill = (seeds: ReadonlyArray<number>, broker: RunningBroker, version: string) => {
@@ -89,11 +97,9 @@ const playWithKill = (seeds: ReadonlyArray<number>, broker: RunningBroker, versi
 
 const playWithKills = async (broker: RunningBroker, version: string) => {
   const verdicts: Array<readonly [number, Verdict]> = []
-  for (let seed = Number(values.first), kill = 0; kill < Number(values.kills); kill++) {
-    const seeds: Array<number> = []
-    for (; seeds.length < historiesPerKill; seed++) {
-      if (historyOnPulsar(seed, version, true).troubles.some(({ kind }) => kind === "crash")) seeds.push(seed)
-    }
+  const crashes = (seed: number) => historyOnPulsar(seed, version, true).troubles.some(({ kind }) => kind === "crash")
+  for (let kill = 0; kill < Number(values.kills); kill++) {
+    const seeds = allSeeds().filter(crashes).drop(kill * historiesPerKill).take(historiesPerKill).toArray()
     verdicts.push(...await playWithKill(seeds, broker, version))
   }
   return new Map(verdicts)

@@ -16,6 +16,10 @@ export const bytesOf = ({ payloads }: History, { isLarge, name }: Send): Buffer 
 
 export const nameOf = ({ properties }: Envelope) => properties["name"]
 
+/** Whether a culprit's pause is meant for this message too. */
+const isConcerned = (send: Send, culprit: Send) =>
+  send === culprit || (send.topic === culprit.topic && (culprit.scope === "topic" || culprit.flaw === "down"))
+
 export type Application = ReturnType<typeof applicationOf>
 
 export const applicationOf = (history: History, record: Record, moment: () => Moment) => {
@@ -40,12 +44,19 @@ export const applicationOf = (history: History, record: Record, moment: () => Mo
     return at
   }
 
-  /** Whether another key has such a message that is still to be handled. */
+  /** A topic that is down fails on and on, which must not hide a stall of the others. */
+  const isFutile = ({ flaw }: Send) => flaw === "down" && !hasOutage
+
+  /** Whether such a message is still to be handled. */
+  const hasOpen = (isAwaited: (other: Send) => boolean) =>
+    history.sends.some((it) => isAwaited(it) && !succeeded.has(it) && !record.removals.has(it.name))
+
   const hasOpenBeside = ({ key }: Send, isAwaited: (other: Send) => boolean) =>
-    history.sends.some((it) => it.key !== key && isAwaited(it) && !succeeded.has(it) && !record.removals.has(it.name))
+    hasOpen((it) => it.key !== key && isAwaited(it))
 
   const meetsFlaw = (send: Send) => {
     if (send.flaw === "outlasts") return hasOpenBeside(send, ({ flaw }) => flaw !== "rejected")
+    if (send.flaw === "down") return hasOpen((it) => it.topic !== send.topic && isBlameless(it))
     if (send.flaw === "straggles") return !isCalm
     if (isStuck(send)) return moment().millis < (record.removals.get(send.name)?.from ?? Infinity) + history.stuckMillis
     if (send.flaw === undefined || (send.flaw === "relapses" && !succeeded.has(send))) return false
@@ -58,8 +69,9 @@ export const applicationOf = (history: History, record: Record, moment: () => Mo
   const isCulprit = ({ send }: Attempt) =>
     send.flaw !== "undecodable" && (!hasOutage || send.times === Infinity) && meetsFlaw(send)
 
-  const pauseFor = (flaw: Send["flaw"]): Attempt["pause"] => {
-    if (isThrottled(flaw)) return { retryAfter: history.retryAfter }
+  const pauseFor = (culprit: Send | undefined): Attempt["pause"] => {
+    const { flaw, scope } = culprit ?? {}
+    if (isThrottled(flaw)) return { retryAfter: history.retryAfter, ...scope && { scope } }
     return flaw === "criesOutage" || (flaw === undefined && hasOutage) ? "outage" : undefined
   }
 
@@ -68,25 +80,27 @@ export const applicationOf = (history: History, record: Record, moment: () => Mo
 
   const finish = (attempt: Attempt, outcome: Outcome) => {
     if (attempt.end !== undefined) return
-    attempt.end = now()
+    attempt.end = outcome !== "ok" && isFutile(attempt.send) ? moment() : now()
     slowCalls.delete(attempt)
     const isLate = history.timeLimit !== undefined && attempt.end.millis - attempt.start.millis > timeLimitMillis / 2
     attempt.outcome = isLate && outcome === "ok" ? "late" : isLate && outcome === "paused" ? "undone" : outcome
     if (outcome === "ok" || attempt.hasAcked) succeeded.add(attempt.send)
   }
 
+  const idOf = ({ messageId, topic }: Envelope) => history.topics === 1 ? messageId : { topic, messageId }
+
   /** Records the start of a call, and says what its handler is to do. */
-  const begin = <M extends Envelope>(worker: string, messages: ReadonlyArray<M>) => {
-    const start = now()
+  const begin = <M extends Envelope>(worker: string, loop: number, messages: ReadonlyArray<M>) => {
+    const start = messages.every((it) => isFutile(sends.get(nameOf(it))!)) ? moment() : now()
     const attempts = messages.map((message): Attempt => {
-      return { send: sends.get(nameOf(message))!, worker, redeliveryCount: message.redeliveryCount, start }
+      return { send: sends.get(nameOf(message))!, worker, loop, redeliveryCount: message.redeliveryCount, start }
     })
     // A killed worker still runs in this process, but nothing that it does has happened.
     const isAlive = !dead.has(worker)
     if (isAlive) record.attempts.push(...attempts)
     const culprit = isAlive ? attempts.find(isCulprit)?.send : undefined
     const flaw = culprit?.flaw
-    const pause = pauseFor(flaw)
+    const pause = pauseFor(culprit)
     // A handler that nacks a message of its group also leaves the later ones of that key.
     const isNacked = ({ key, place }: Send) => flaw === "nacks" && key === culprit!.key && place >= culprit!.place
     const fails = flaw !== undefined && flaw !== "nacks" && flaw !== "overruns"
@@ -95,7 +109,7 @@ export const applicationOf = (history: History, record: Record, moment: () => Mo
     }
     const error = fails || pause !== undefined ? new Error(flaw ?? "outage") : undefined
     if (error !== undefined && attempts.length === 1) culprits.set(error, attempts[0])
-    const getsPause = (send: Send) => culprit === undefined || send === culprit || !history.namesCulprit
+    const getsPause = (send: Send) => culprit === undefined || isConcerned(send, culprit) || !history.namesCulprit
     if (pause !== undefined) pauses.set(error!, { pause, of: attempts.filter(({ send }) => getsPause(send)) })
     const outcomeOf = (send: Send): Outcome => {
       if (pause !== undefined) return getsPause(send) || !isNackedInGroup(send) ? "paused" : "undone"
@@ -116,7 +130,7 @@ export const applicationOf = (history: History, record: Record, moment: () => Mo
       (overruns && history.timeLimit === "timeout")
     return {
       millis,
-      acks: acksFirst ? messages.map(({ messageId }) => messageId) : [],
+      acks: acksFirst ? messages.map(idOf) : [],
       nacks: messages.filter((_, i) => isNacked(attempts[i].send)),
       error,
       dies: flaw === "dies",
@@ -140,7 +154,10 @@ export const applicationOf = (history: History, record: Record, moment: () => Mo
   const onFailure = (error: unknown, message: Envelope) => {
     const asked = pauses.get(error as Error)
     const pausing = asked?.of.find(({ send }) => send.name === nameOf(message))
-    if (pausing !== undefined) return pausing.pause = asked!.pause
+    if (pausing !== undefined) {
+      pausing.askedAt = moment()
+      return pausing.pause = asked!.pause
+    }
     if ((error as Error).message !== "rejected") return "nack"
     const attempt = culprits.get(error as Error)
     if (history.onFailure === "ack" && attempt?.outcome === "failed") attempt.outcome = "dropped"
@@ -152,8 +169,7 @@ export const applicationOf = (history: History, record: Record, moment: () => Mo
     decode: (bytes) => {
       const send = sends.get(Buffer.from(bytes!).toString("latin1", 0, 10).split(".")[0])!
       if (send.flaw !== "undecodable" || !meetsFlaw(send)) return Effect.succeed(bytes!)
-      now()
-      record.undecoded.push(send.name)
+      record.undecoded.push({ send, at: now() })
       return Effect.fail(new PulsarError.DecodeError({ message: "only the next deploy knows this value" }))
     }
   })

@@ -18,6 +18,7 @@ import { faultsOf } from "./judge.ts"
 import { type Facts, hasSucceeded } from "./judge/facts.ts"
 import { longestMinutes, play } from "./play.ts"
 import { Record } from "./record.ts"
+import { topicsOf } from "./stage.ts"
 
 export interface Verdict {
   /** The explanation of the faults that are not expected, if there are any. */
@@ -48,9 +49,12 @@ export const playOnTestBroker = async (seed: number): Promise<Facts> => {
     const unload = async (part: string) =>
       ackSets === "forgotten" ? unloadWithoutAckSets(broker, part) : broker.unload(part)
     const crash = (pick: number) =>
-      Effect.suspend(() =>
-        Effect.delay(Effect.sync(prepareCrash(broker, topicName, ackSets !== "forgotten")), 100 * pick)
-      )
+      Effect.suspend(() => {
+        const crashes = topicsOf(topicName, history.topics).map((it) =>
+          prepareCrash(broker, it, ackSets !== "forgotten")
+        )
+        return Effect.delay(Effect.sync(() => crashes.forEach((crash) => crash())), 100 * pick)
+      })
     const refuseProducers = (topic: string) =>
       broker.on("PRODUCER", "always", TestBroker.replyError("NotAllowedError"), {
         where: ({ command }) => command.producer!.topic === topic

@@ -11,6 +11,8 @@ export interface Member extends Worker {
   readonly name: string
   readonly link: ReturnType<typeof linkTo>
   readonly scope: Scope.Closeable
+  /** How many loops it has started. */
+  loops: number
   /** The latest of its loops. */
   running?: Fiber.Fiber<void>
 }
@@ -37,7 +39,7 @@ export const crewOf = Effect.fnUntraced(function*(
   const startLoop = Effect.fnUntraced(function*(member: Member) {
     const noteEnd = (why: string) =>
       Effect.sync(() => void (members.includes(member) && record.faults.push(`a loop has ended: ${why}`)))
-    member.running = yield* member.loop.pipe(
+    member.running = yield* member.loop(member.loops++).pipe(
       Effect.matchCauseEffect({ onSuccess: () => noteEnd("no error"), onFailure: (it) => noteEnd(textOf(it)) }),
       Effect.forkIn(member.scope)
     )
@@ -52,7 +54,7 @@ export const crewOf = Effect.fnUntraced(function*(
       Scope.provide(scope),
       Effect.onError(() => Scope.close(scope, Exit.void))
     )
-    const member = { ...worker, name, link, scope }
+    const member = { ...worker, name, link, scope, loops: 0 }
     members.push(member)
     yield* Effect.replicateEffect(startLoop(member), history.loops)
     // The broker may not have noticed yet that the previous Exclusive consumer is gone.

@@ -6,18 +6,24 @@ type Event = readonly [millis: number, text: string]
 /** So many events are shown before the first fault, and half as many after it. */
 const shown = 40
 
-/** What has happened to the key of a fault. */
+/** What has happened to the key of a fault, or to all keys if they share the workers with other topics. */
 const eventsOf = (facts: Facts, { send }: Fault): ReadonlyArray<Event> => {
   const { history, record } = facts
-  const own = history.sends.filter(({ key }) => key === send?.key)
+  const own = history.sends.filter(({ key }) => history.topics > 1 || key === send?.key)
   const since = (millis: number) => millis - record.beganAt
-  const short = (target: string) => target.replace(/^persistent:.*?(partition-\d+)?$/, (_, it) => it ?? "the topic")
+  const short = (target: string) =>
+    target.replace(/^persistent:.*?((tenant\d-?)?(partition-\d+)?)$/, (_, it) => it || "the topic")
   const workers = [...new Set(record.deliveries.map(({ worker }) => worker))]
   return [
     ...callsOf(record.attempts.filter(({ send }) => own.includes(send))).map((call): Event => {
-      const [{ end, hasAcked, start, worker }] = call
-      const names = call.map(({ outcome, redeliveryCount, send }) => `${send.name}#${redeliveryCount} ${outcome}`)
-      return [start.millis, `to ${end && since(end.millis)} ${worker}: ${names.join(", ")}${hasAcked ? ", acked" : ""}`]
+      const [{ end, hasAcked, loop, start, worker }] = call
+      const names = call.map(({ outcome, pause, redeliveryCount, send }) =>
+        `${send.name}#${redeliveryCount} ${outcome}${typeof pause === "object" && pause.scope ? " its topic" : ""}`
+      )
+      return [
+        start.millis,
+        `to ${end && since(end.millis)} ${worker}.${loop}: ${names.join(", ")}${hasAcked ? ", acked" : ""}`
+      ]
     }),
     ...record.happenings.map(({ from, kind, target, to }): Event => [from, `to ${since(to)} ${kind} ${short(target)}`]),
     ...record.losses.filter(({ part }) => send !== undefined && part === partOf(facts, send))

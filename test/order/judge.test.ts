@@ -496,13 +496,21 @@ exception("a dead letter after the unseen attempts of a transaction", "letter", 
   "where the handler sees all": { loop: "run" }
 })
 
-exception("a dead letter after calls of redeliverUnacknowledged", "letter", {
+exception("a dead letter after redeliverUnacknowledged", "letter", {
   ...lettered,
+  ordering: "none",
   calls: [call(0, 0, { to: 100 })],
   happenings: [["redeliver", 10], ["redeliver", 20], ["redeliver", 30]]
 }, {
-  "after too few": { happenings: [["redeliver", 10], ["redeliver", 20]] },
-  "if none has met its handler": { calls: [call(0, 0, { to: 5 })] }
+  "in an ordered loop": { ordering: undefined },
+  "if none has met its handler": { calls: [], happenings: [["redeliver", 10]] }
+})
+
+exception("a dead letter after failures and a failed group", "letter", {
+  ...lettered,
+  calls: [...failures(2), call(40, [0, 1], { outcome: "undone" })]
+}, {
+  "if redeliverUnacknowledged has interrupted that group": { happenings: [["redeliver", 45]] }
 })
 
 const brokenOff = (places: ReadonlyArray<number>, millis: number) =>

@@ -13,11 +13,14 @@ import { overlaps } from "./judge/overlaps.ts"
 import { wrongPauses } from "./judge/pauses.ts"
 import { needlessRepeats } from "./judge/repeats.ts"
 import { starvation } from "./judge/starvation.ts"
+import { callsInPauses, crowdedProbes, excessCalls } from "./judge/topicLimits.ts"
 
 /** They hold only with an ordering. */
 const rulesOfKeys = [overtakings, overlaps, needlessRepeats, leftOutMessages, disorderedOutput]
 
 const rulesOfMessages = [wrongEnds, earlyLetters, exceededLimits, triesAfterRemoval, wrongPauses, starvation]
+
+const rulesOfTopics = [excessCalls, callsInPauses, crowdedProbes]
 
 const laneOf = (facts: Facts, sends: ReadonlyArray<Send>): Lane => {
   const all = facts.record.attempts.filter(({ send }) => send.key === sends[0].key)
@@ -32,7 +35,7 @@ const laneOf = (facts: Facts, sends: ReadonlyArray<Send>): Lane => {
 /** The message that most likely explains why a history hasn't ended. */
 const suspectOf = ({ history, record }: Facts) => {
   const open = unended(history, record).filter(({ name }) => !record.letters.has(name) && !record.removals.has(name))
-  return open.find(({ flaw }) => flaw !== "outlasts" && flaw !== "criesOutage") ?? open[0]
+  return open.find(({ flaw }) => flaw !== "outlasts" && flaw !== "criesOutage" && flaw !== "down") ?? open[0]
 }
 
 export const faultsOf = (facts: Facts): ReadonlyArray<Fault> => {
@@ -41,6 +44,7 @@ export const faultsOf = (facts: Facts): ReadonlyArray<Fault> => {
   const lanes = Array.from(Map.groupBy(keyed, ({ key }) => key).values(), (own) => laneOf(facts, own))
   return [
     ...lanes.flatMap((lane) => rulesOfKeys.flatMap((rule) => [...rule(facts, lane)])),
+    ...rulesOfTopics.flatMap((rule) => [...rule(facts)]),
     ...record.faults.map((text) => ({ text, send: suspectOf(facts) })),
     ...sends.flatMap((send) => rulesOfMessages.flatMap((rule) => [...rule(facts, send)]))
   ]

@@ -20,9 +20,21 @@ const pinned = {
   1939: "redeliverUnacknowledged meets a message's last attempt",
   424: "a Failover peer comes and goes within the broker's delay, so the active consumer gets its messages twice",
   1326: "a late call settles a part of a retried group",
-  1383: "a group pauses a message while its loop drains"
+  1383: "a group pauses a message while its loop drains",
+  59: "concurrencyPerTopic keeps a group to one topic although it is not below concurrency"
 }
 for (const [seed, title] of Object.entries(pinned)) it(`history ${seed}: ${title}`, () => check(Number(seed)))
+
+/** Histories with several topics. Together they fail if the turns, a topic's limits, or a pile-up's share of the memory are broken. */
+const amongTenants = {
+  49: "topics share eight workers, with one call each",
+  56: "four topics pause, and their probes share two workers",
+  60: "topics take turns on one worker",
+  71: "a topic is down, and shares groups with another on three consumers",
+  75: "topics pause on two Shared consumers",
+  265: "a topic's keys pile up in a small memory"
+}
+for (const [seed, title] of Object.entries(amongTenants)) it(`history ${seed}: ${title}`, () => check(Number(seed)))
 
 for (const failure of expectedFailures) {
   it(`history ${failure.seed} fails as expected: ${failure.name}`, async () => {

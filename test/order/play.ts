@@ -7,12 +7,13 @@ import { until } from "../support/eventually.ts"
 import { ownRegistry } from "../support/metrics.ts"
 import { type Application, applicationOf, bytesOf, nameOf } from "./application.ts"
 import { crewOf, textOf } from "./crew.ts"
-import { type Burst, isBlameless, isStuck } from "./draw/sends.ts"
+import { type Burst, isBlameless, isStuck, type Send } from "./draw/sends.ts"
 import { isChunked, largeBytes } from "./draw/setUp.ts"
+import { wireKeyOf } from "./draw/tenants.ts"
 import type { History } from "./history.ts"
 import { unended } from "./judge/facts.ts"
 import { type Moment, momentsOf, type Record } from "./record.ts"
-import type { Stage } from "./stage.ts"
+import { type Stage, topicsOf } from "./stage.ts"
 import { causeTroubles } from "./troublemaker.ts"
 import { subscriptionOf } from "./workers.ts"
 
@@ -22,22 +23,24 @@ export const longestMinutes = 40
 
 /** Creates the topics and their subscriptions. */
 const prepare = Effect.fnUntraced(function*(stage: Stage, history: History, { codec }: Application) {
-  const input = Topic.make(stage.topic, { codec })
+  const inputs = topicsOf(stage.topic, history.topics).map((name) => Topic.make(name, { codec }))
   const output = Topic.make(`${stage.topic}-out`, { codec: Codec.string })
   const letters = Topic.make(`${stage.topic}-letters`, { codec: ClaimCheck.frames })
-  if (history.partitions > 0) yield* Effect.promise(() => stage.createPartitionedTopic(input.name, history.partitions))
+  for (const { name } of history.partitions > 0 ? inputs : []) {
+    yield* Effect.promise(() => stage.createPartitionedTopic(name, history.partitions))
+  }
   const hasOutput = history.loop === "runTransactions"
-  for (const { name } of [input, ...hasOutput ? [output] : [], ...history.hasLetters ? [letters] : []]) {
+  for (const { name } of [...inputs, ...hasOutput ? [output] : [], ...history.hasLetters ? [letters] : []]) {
     const topic = Topic.make(name, { codec: Codec.bytes })
     yield* Effect.scoped(Consumer.make({ topic, subscription: "s", type: history.type, startPaused: true }))
   }
-  if (history.seeks > 0) {
-    yield* Effect.scoped(Consumer.make({ topic: input, subscription: "keeper", startPaused: true }))
+  for (const topic of history.seeks > 0 ? inputs : []) {
+    yield* Effect.scoped(Consumer.make({ topic, subscription: "keeper", startPaused: true }))
   }
-  return { input, output, letters, parts: yield* PulsarClient.partitions(input) }
+  return { inputs, output, letters, partsOfEach: yield* Effect.forEach(inputs, (it) => PulsarClient.partitions(it)) }
 })
 
-/** The result sends a burst, and records where its messages are stored. */
+/** The result sends messages to one topic, and records where they are stored. */
 const senderOf = Effect.fnUntraced(
   function*(history: History, record: Record, topic: Topic.Topic<Uint8Array>, parts: ReadonlyArray<string>) {
     const isByPartition = history.ordering === "partition"
@@ -48,10 +51,10 @@ const senderOf = Effect.fnUntraced(
     const producer = yield* isChunked(history)
       ? Producer.make({ topic, routing, batching, sending: "auto", maxMessageSize: largeBytes })
       : Producer.make({ topic, routing, batching })
-    return Effect.fnUntraced(function*({ sends }: Burst) {
+    return Effect.fnUntraced(function*(sends: ReadonlyArray<Send>) {
       const receipts = yield* producer.sendAll(sends.map((send) => bytesOf(history, send)), (_, i) => {
         const { name, place } = sends[i]
-        const key = isByPartition ? `${sends[i].key}${(place >> 1) % 4}` : sends[i].key
+        const key = isByPartition ? `${wireKeyOf(sends[i])}${(place >> 1) % 4}` : wireKeyOf(sends[i])
         const keys = history.keyedBy === "key" || key === undefined ? { key } : { orderingKey: Buffer.from(key) }
         return { ...keys, properties: { name } }
       })
@@ -117,9 +120,12 @@ const readOutput = Effect.fnUntraced(function*(topic: Topic.Topic<string>, recor
 const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, record: Record, offset: number) {
   const now = momentsOf(yield* Clock.Clock)
   const application = applicationOf(history, record, now)
-  const { input, letters, output, parts } = yield* prepare(stage, history, application)
-  const send = yield* senderOf(history, record, input, parts)
-  const setting = { history, application, input, output, letters: letters.name }
+  const { inputs, letters, output, partsOfEach } = yield* prepare(stage, history, application)
+  const parts = partsOfEach.flat()
+  const senders = yield* Effect.forEach(inputs, (input, i) => senderOf(history, record, input, partsOfEach[i]))
+  const send = ({ sends }: Burst) =>
+    Effect.forEach(Map.groupBy(sends, ({ topic }) => topic), ([topic, own]) => senders[topic](own))
+  const setting = { history, application, inputs, output, letters: letters.name }
   const crew = yield* crewOf(stage.serviceUrl, setting, parts, record, now)
   /** An unload or a crash during a send would store the message twice. */
   const betweenSends = Semaphore.withPermit(yield* Semaphore.make(1))

@@ -28,13 +28,17 @@ export type Outcome = "ok" | "late" | "dropped" | "failed" | "paused" | "undone"
 export interface Attempt {
   readonly send: Send
   readonly worker: string
+  /** Counts the loops that its worker has started. */
+  readonly loop: number
   readonly redeliveryCount: number
   readonly start: Moment
   /** The end of the handler's work, which may outlast the handler. */
   end?: Moment
   outcome?: Outcome
   /** The pause that `onFailure` has chosen for this message. */
-  pause?: "outage" | { readonly retryAfter: number }
+  pause?: "outage" | { readonly retryAfter: number; readonly scope?: "topic" }
+  /** When it has chosen that. */
+  askedAt?: Moment
   /** Whether the handler has acknowledged the message by its id before its work. */
   hasAcked?: boolean
   /** Whether the handler has begun work that an interruption can't stop. */
@@ -86,8 +90,8 @@ export class Record {
   readonly removals = new Map<string, Happening>()
   /** The call of each seek that has succeeded on a subscription with one worker. */
   readonly seeks: Array<Moment> = []
-  /** The name of a message for each failure of the codec. */
-  readonly undecoded: Array<string> = []
+  /** Each failure of the codec. */
+  readonly undecoded: Array<{ readonly send: Send; readonly at: Moment }> = []
   /** The times of each message's dead letters. */
   readonly letters = new Map<string, ReadonlyArray<number>>()
   /** What the handlers of `runTransactions` have sent, as far as it was committed. */

@@ -3,6 +3,10 @@ import type { Effect } from "effect"
 import type { PulsarAdmin } from "../../src/PulsarAdmin.ts"
 import type { Broker } from "../conformance/broker.ts"
 
+/** The names of a history's topics. */
+export const topicsOf = (first: string, count: number) =>
+  Array.from({ length: count }, (_, i) => i === 0 ? first : `${first}-tenant${i}`)
+
 export interface Stage
   extends Pick<Broker, "serviceUrl" | "createPartitionedTopic" | "backlog" | "consumers" | "unload">
 {

@@ -10,6 +10,7 @@ import { type Attempt, type Loss, type Outcome, Record } from "./record.ts"
 
 /** A call of a handler, with the places of its messages. By default it is on `w0`, takes 10 ms, and succeeds. */
 interface Call extends Pick<Attempt, "pause" | "hasAcked" | "isUnstoppable" | "hasWrongBytes"> {
+  readonly loop?: number
   readonly at: number
   readonly places: ReadonlyArray<number>
   readonly to?: number
@@ -34,10 +35,13 @@ export interface Story extends Partial<Omit<History, "seeks">> {
   readonly lastLetterAt?: number | undefined
   /** The places of the messages that the first skip or expiry has removed. */
   readonly removed?: ReadonlyArray<number>
+  readonly areLarge?: boolean
   /** Whether the messages are one batch. */
   readonly isBatch?: boolean
   /** Whether a peer's seek leaves `w0` open. */
   readonly missesSeek?: boolean
+  /** The topic of each message. Each topic has a key of its own. */
+  readonly topicOf?: ReadonlyArray<number>
   /** The flaw of `a0`. */
   readonly flaw?: Send["flaw"]
   readonly output?: ReadonlyArray<number>
@@ -74,12 +78,14 @@ const lossesAt = ([kind, at, target = isOfPart(kind) ? "p" : "w0"]: Event): Read
 
 export const factsOf = (story: Story): Facts => {
   const { arrivals, calls, flaw, happenings = [], isBatch, output = [], removed = [], seeks = [], ...options } = story
+  const { topicOf = [0, 0, 0] } = story
   const sends = [0, 1, 2].map((place): Send => (
     {
       name: `a${place}`,
-      key: "a",
+      topic: topicOf[place],
+      key: topicOf[place] === 0 ? "a" : `${topicOf[place]}/a`,
       place,
-      isLarge: false,
+      isLarge: story.areLarge ?? false,
       handlerMillis: 0,
       flaw: place === 0 ? flaw : undefined,
       times: 0
@@ -87,7 +93,7 @@ export const factsOf = (story: Story): Facts => {
   ))
   const record = new Record()
   for (const { at, count = 0, outcome = "ok", places, to = at + 10, worker = "w0", ...rest } of calls) {
-    const call = { ...rest, worker, redeliveryCount: count, start: moment(at), end: moment(to), outcome }
+    const call = { loop: 0, ...rest, worker, redeliveryCount: count, start: moment(at), end: moment(to), outcome }
     record.attempts.push(...places.map((place) => ({ ...call, send: sends[place] })))
   }
   for (const event of [...happenings, ...seeks.map((at): Event => ["seek", at])]) {
@@ -110,7 +116,7 @@ export const factsOf = (story: Story): Facts => {
   if (story.letterAt !== undefined) record.letters.set("a0", [story.letterAt])
   if (story.lastLetterAt !== undefined) record.letters.set("a2", [story.lastLetterAt])
   record.output.push(...output.map((place) => sends[place].name))
-  return { history: { ...plain, ...options, sends }, record, noticeMillis: 100 }
+  return { history: { ...plain, ...options, topics: new Set(topicOf).size, sends }, record, noticeMillis: 100 }
 }
 
 /** The kinds of the faults, such as `overtaking`. */

@@ -15,15 +15,15 @@ export interface Setting {
   readonly history: History
   readonly application: Application
   readonly name: string
-  readonly input: Topic.Topic<Uint8Array>
+  readonly inputs: ReadonlyArray<Topic.Topic<Uint8Array>>
   readonly output: Topic.Topic<string>
   readonly letters: string
   readonly onWarning: (code: string) => void
 }
 
 export interface Worker {
-  /** The history's loop. An interruption stops it, and waits for its handlers. */
-  readonly loop: Effect.Effect<void, unknown>
+  /** The history's loop, with its number for the record. An interruption stops it, and waits for its handlers. */
+  readonly loop: (number: number) => Effect.Effect<void, unknown>
   readonly pause: Effect.Effect<void>
   readonly resume: Effect.Effect<void>
   readonly seekToStart: Effect.Effect<void, unknown>
@@ -35,14 +35,15 @@ export const subscriptionOf = ({ durable }: History) => durable ? "s" : "fleetin
 
 type Start = (setting: Setting) => Effect.Effect<Worker, unknown, Transport | Scope.Scope>
 type Received = Message<Uint8Array | Consumer.ByteStream>
+type Handler = (messages: ReadonlyArray<Received>, context: { readonly signal: AbortSignal }) => Promise<void>
 
 /** The link ignores the address. A name of its own lets each client with promises find its link. */
 const newServiceUrl = () => `pulsar://${randomUUID()}.invalid:6650`
 
 /** No option here is about the order. */
-const consumerOptions = ({ history, input, letters, name }: Setting) =>
+const consumerOptions = ({ history, inputs, letters, name }: Setting) =>
   ({
-    topic: input,
+    topic: inputs.length === 1 ? inputs[0] : inputs,
     subscription: subscriptionOf(history),
     durable: history.durable,
     initialPosition: "earliest",
@@ -63,10 +64,10 @@ const consumerOptions = ({ history, input, letters, name }: Setting) =>
   }) as Consumer.Options<Received["value"]>
 
 const loopOptions = ({ application: { onFailure }, history }: Setting) => {
-  const { concurrency, drainTimeout, maxMessages, ordering } = history
+  const { concurrency, concurrencyPerTopic, drainTimeout, maxMessages, ordering } = history
   return {
-    run: { ordering, concurrency, drainTimeout, onFailure },
-    runBatches: { ordering, concurrency, drainTimeout, onFailure, maxMessages },
+    run: { ordering, concurrency, concurrencyPerTopic, drainTimeout, onFailure },
+    runBatches: { ordering, concurrency, concurrencyPerTopic, drainTimeout, onFailure, maxMessages },
     runTransactions: {
       ordering,
       concurrency,
@@ -100,9 +101,9 @@ const withEffect: Start = Effect.fnUntraced(function*(setting) {
   const consumer = yield* withClient(Consumer.make(consumerOptions(setting)))
   const services = yield* servicesHere
 
-  const handle = (messages: ReadonlyArray<Received>) =>
+  const handle = (loop: number, messages: ReadonlyArray<Received>) =>
     Effect.suspend(() => {
-      const call = application.begin(name, messages)
+      const call = application.begin(name, loop, messages)
       const { early, late } = readingsOf(history, messages)
       const work = Effect.gen(function*() {
         if (call.millis > 0) yield* Effect.sleep(call.millis)
@@ -123,14 +124,15 @@ const withEffect: Start = Effect.fnUntraced(function*(setting) {
     })
   const options = loopOptions(setting)
   return {
-    loop: history.loop === "receive"
-      // A seek or a reconnect can break a stream off.
-      ? Effect.forever(Effect.flatMap(consumer.receive, (message) => Effect.ignore(handle([message]))))
-      : history.loop === "run"
-      ? consumer.run((message) => handle([message]), options.run)
-      : history.loop === "runBatches"
-      ? consumer.runBatches(handle, options.runBatches)
-      : consumer.runTransactions(handle, options.runTransactions),
+    loop: (loop) =>
+      history.loop === "receive"
+        // A seek or a reconnect can break a stream off.
+        ? Effect.forever(Effect.flatMap(consumer.receive, (message) => Effect.ignore(handle(loop, [message]))))
+        : history.loop === "run"
+        ? consumer.run((message) => handle(loop, [message]), options.run)
+        : history.loop === "runBatches"
+        ? consumer.runBatches((messages) => handle(loop, messages), options.runBatches)
+        : consumer.runTransactions((messages) => handle(loop, messages), options.runTransactions),
     pause: consumer.pause,
     resume: consumer.resume,
     seekToStart: consumer.seek("earliest"),
@@ -151,8 +153,8 @@ const withPromises: Start = Effect.fnUntraced(function*(setting) {
     : undefined
   const consumer = yield* attempt(() => client.subscribe<Received["value"]>(consumerOptions(setting) as never))
 
-  const handle = async (messages: ReadonlyArray<Received>, { signal }: { readonly signal: AbortSignal }) => {
-    const call = application.begin(name, messages)
+  const handlerOf = (loop: number): Handler => async (messages, { signal }) => {
+    const call = application.begin(name, loop, messages)
     const { early, late } = readingsOf(history, messages)
     signal.addEventListener("abort", call.breakOff)
     try {
@@ -181,20 +183,20 @@ const withPromises: Start = Effect.fnUntraced(function*(setting) {
     retry: history.retries === undefined ? undefined : { times: history.retries },
     timeout: history.timeLimit === "timeout" ? timeLimitMillis : undefined
   }
-  const receive = async (signal: AbortSignal) => {
+  const receive = async (handle: Handler, signal: AbortSignal) => {
     while (true) await handle([await consumer.receive({ signal })], { signal }).catch(() => {})
   }
-  const run = (signal: AbortSignal) =>
+  const run = (handle: Handler, signal: AbortSignal) =>
     history.loop === "receive"
-      ? receive(signal)
+      ? receive(handle, signal)
       : history.loop === "run"
       ? consumer.run((message, context) => handle([message], context), { ...options.run, ...own, signal })
       : history.loop === "runBatches"
       ? consumer.runBatches(handle, { ...options.runBatches, ...own, signal })
       : consumer.runTransactions(handle, { ...options.runTransactions, signal })
   return {
-    loop: Effect.callback<void, unknown>((resume, signal) => {
-      const ended = run(signal).then(() => resume(Effect.void), (error) => resume(Effect.fail(error)))
+    loop: (loop) => Effect.callback<void, unknown>((resume, signal) => {
+      const ended = run(handlerOf(loop), signal).then(() => resume(Effect.void), (error) => resume(Effect.fail(error)))
       return Effect.promise(() => ended)
     }),
     pause: Effect.sync(consumer.pause),

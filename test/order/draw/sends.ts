@@ -14,6 +14,7 @@ import { mayRemove, type SetUp } from "./setUp.ts"
  * - `straggles`: like `throttled`, until the last trouble is over.
  * - `stuck`: the handler fails until long after a skip or an expiry has removed the message.
  * - `stuckThrottled`: like `stuck`, but `onFailure` returns `{ retryAfter }`.
+ * - `down`: like `throttled`, until the good messages of all other topics have ended.
  */
 export type Flaw =
   | "fails"
@@ -29,10 +30,13 @@ export type Flaw =
   | "straggles"
   | "stuck"
   | "stuckThrottled"
+  | "down"
 
 export interface Send {
   /** The key and the message's place in it, as in `a3`. Messages without a key are `_0`, `_1` and so on. */
   readonly name: string
+  /** The index of its topic. From 1 on it begins the name and the key, as in `2/a3`. */
+  readonly topic: number
   /** With `ordering: "partition"` it stands for the partition, whose messages have several keys on the wire. */
   readonly key: string | undefined
   readonly place: number
@@ -42,6 +46,8 @@ export interface Send {
   readonly flaw: Flaw | undefined
   /** How many attempts meet the flaw. */
   readonly times: number
+  /** What its `{ retryAfter }` pauses, if not the key. */
+  readonly scope?: "topic" | undefined
 }
 
 /** The messages of one `sendAll`, and the time since the one before. */
@@ -54,11 +60,15 @@ export interface Burst {
 export const isBlameless = (send: Send) => send.flaw === undefined || (asksForPause(send) && !isStuck(send))
 
 export const isThrottled = (flaw: Flaw | undefined) =>
-  flaw === "throttled" || flaw === "straggles" || flaw === "stuckThrottled"
+  flaw === "throttled" || flaw === "straggles" || flaw === "stuckThrottled" || flaw === "down"
 
 export const asksForPause = ({ flaw }: Send) => isThrottled(flaw) || flaw === "criesOutage"
 
-export const isStuck = ({ flaw }: Send) => flaw === "stuck" || flaw === "stuckThrottled"
+export const isStuck = ({ flaw }: Pick<Send, "flaw">) => flaw === "stuck" || flaw === "stuckThrottled"
+
+/** Whether a message fails until other keys have ended, or until a trouble has met it. */
+export const isLasting = (send: Pick<Send, "flaw">) =>
+  isStuck(send) || send.flaw === "outlasts" || send.flaw === "criesOutage" || send.flaw === "straggles"
 
 /** A full budget stops the other keys too. */
 export const othersGoOn = ({ loop, maxReceiveBytes }: SetUp) => loop !== "receive" && maxReceiveBytes === undefined
@@ -111,6 +121,7 @@ const ordinarySends = (setUp: SetUp, dice: Dice, hasStraggler: boolean): Array<S
     const isHopeless = setUp.maxRedeliverCount !== undefined && flaw !== "overruns" && !pauses && oneIn(3)
     return {
       name: `${key}${place}`,
+      topic: 0,
       key: key === "_" ? undefined : key,
       place,
       isLarge: setUp.payloads !== "small" && oneIn(3),
@@ -126,12 +137,13 @@ const ordinarySends = (setUp: SetUp, dice: Dice, hasStraggler: boolean): Array<S
 
 /** Keys of their own, which are throttled together. They fail so slowly that one of them is always due. */
 const crowd: ReadonlyArray<Send> = Array.from("ABCDEFGHIJ", (key) => (
-  { name: `${key}0`, key, place: 0, isLarge: false, handlerMillis: 200, flaw: "throttled", times: 5 }
+  { name: `${key}0`, topic: 0, key, place: 0, isLarge: false, handlerMillis: 200, flaw: "throttled", times: 5 }
 ))
 
 /** A key of its own. Its batch stays half done, while later batches end. */
 const straggler: Send = {
   name: "s0",
+  topic: 0,
   key: "s",
   place: 0,
   isLarge: false,
@@ -143,7 +155,7 @@ const straggler: Send = {
 /** A key of its own: the first poison message is met in an outage, and the second after it, because it waits behind a good one. */
 const poisonedKey = (flaw: Flaw): ReadonlyArray<Send> =>
   [flaw, undefined, flaw].map((flaw, place) => (
-    { name: `p${place}`, key: "p", place, isLarge: false, handlerMillis: 1, flaw, times: Infinity }
+    { name: `p${place}`, topic: 0, key: "p", place, isLarge: false, handlerMillis: 1, flaw, times: Infinity }
   ))
 
 export const burstsOf = (seed: number, setUp: SetUp): ReadonlyArray<Burst> => {

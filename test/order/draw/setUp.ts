@@ -88,13 +88,37 @@ const subscriptionOf = (seed: number, { handsOverInOrder }: Limits) => {
   }
 }
 
+/** Four seeds in ten have several topics, and any ten of those in a row have all families. */
+export const hasTenants = (seed: number) => seed % 100 >= 40 && seed % 100 < 80
+
+/** Whether the loop takes all options of `run`. */
+export const hasLoopOptions = ({ loop }: { readonly loop: string }) => loop === "run" || loop === "runBatches"
+
+interface Tenancy {
+  readonly topics: number
+  readonly concurrencyPerTopic: number | undefined
+  /** Whether it gets a small `maxReceiveBytes` in any case, so that a pile-up stops its topic. */
+  readonly hasSmallBudget: boolean
+}
+
+const tenancyOf = (seed: number, hasOptions: boolean): Tenancy => {
+  if (!hasTenants(seed)) return { topics: 1, concurrencyPerTopic: undefined, hasSmallBudget: false }
+  const { oneIn, oneOf } = diceOf("tenants", seed)
+  return {
+    topics: oneOf(2, 3, 4),
+    concurrencyPerTopic: hasOptions ? oneOf(undefined, undefined, 1, 1, 2, 3) : undefined,
+    hasSmallBudget: oneIn(6)
+  }
+}
+
 export const setUpOf = (seed: number, limits: Limits) => {
   const subscription = subscriptionOf(seed, limits)
   const { api, durable, family, loop, loops, ordering, type } = subscription
   const { isReal } = limits
   const { oneIn, oneOf } = diceOf("options", seed)
   const settles = loop !== "receive"
-  const hasOptions = loop === "run" || loop === "runBatches"
+  const hasOptions = hasLoopOptions(subscription)
+  const { hasSmallBudget, ...tenancy } = tenancyOf(seed, hasOptions)
 
   // A kill can stop a Shared subscription that has chunks, and a large message shares no batch.
   const payloads = type === "shared" || (family === "mixed" && !oneIn(4))
@@ -118,6 +142,7 @@ export const setUpOf = (seed: number, limits: Limits) => {
 
   return {
     ...subscription,
+    ...tenancy,
     payloads,
     poolMessages,
     /** Whether a handler that will succeed with a large message first acknowledges it by its id. */
@@ -142,7 +167,9 @@ export const setUpOf = (seed: number, limits: Limits) => {
     // Work that can't be stopped would outlive a loop that doesn't drain.
     drainTimeout: timeLimit !== "timeout" && !ignoresInterruption && oneIn(3) ? 0 : undefined,
     receiverQueueSize: oneOf(undefined, undefined, 4),
-    maxReceiveBytes: oneIn(8) ? (payloads === "pooled" ? 2 * pooledBytes : 4 * largeBytes) : undefined,
+    maxReceiveBytes: oneIn(8) || hasSmallBudget
+      ? (payloads === "pooled" ? 2 * pooledBytes : 4 * largeBytes)
+      : undefined,
     batchIndexAck,
     decodeConcurrency: payloads === "claims" ? oneOf(undefined, 4) : undefined,
     /** The delay of each frame on the way to the broker and back. */

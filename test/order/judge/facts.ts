@@ -21,6 +21,12 @@ export interface Fault {
   readonly attempts?: ReadonlyArray<Attempt>
 }
 
+/** The client's clock and Node's timers each count whole milliseconds. */
+export const roundingMillis = 2
+
+/** A call counts as running once a worker has taken it, and its handler begins up to this much later. */
+export const slackOf = ({ noticeMillis }: Facts) => noticeMillis / 50
+
 export const kindOf = ({ text }: Fault) => text.split(":")[0]
 
 /** The messages of one key in one call of a handler. */

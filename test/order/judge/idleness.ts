@@ -1,12 +1,13 @@
 /** How long a worker has run no handler although it had work. */
 import type { Attempt } from "../record.ts"
 import { endOf, type Facts } from "./facts.ts"
+import { topicDueAt } from "./topics.ts"
 
 /** The limit that the comment of `PauseAction` gives. */
 const longestProbePauseMillis = 10_000
 
 /** A group waits for more messages, a pause is rounded up, and a payload may have to be read again. */
-const startMillis = 400
+export const startMillis = 400
 
 /** The longest time between `from` and an attempt in which its worker runs no call. */
 const longestIdleMillis = ({ record }: Facts, { start, worker }: Attempt, from: number) => {
@@ -23,7 +24,7 @@ const longestIdleMillis = ({ record }: Facts, { start, worker }: Attempt, from: 
  * From when on no outage has kept an attempt waiting. Any success lets the fresh messages go on, and that of a paused one the other paused
  * ones. It does so only in its own loop.
  */
-const outageEndBefore = ({ history, record }: Facts, { send, start, worker }: Attempt): number => {
+export const outageEndBefore = ({ history, record }: Facts, { send, start, worker }: Attempt): number => {
   const earlier = record.attempts.filter((it) => it.worker === worker && it.start.tick < start.tick)
   const failures = earlier.filter(({ pause }) => pause === "outage")
   if (failures.length === 0) return -Infinity
@@ -35,8 +36,9 @@ const outageEndBefore = ({ history, record }: Facts, { send, start, worker }: At
   return history.loops === 1 && success !== undefined ? endOf(success).millis : Infinity
 }
 
-/** Whether an attempt's worker has been idle since that attempt was due. Only the pauses between the probes of an outage are allowed. */
-export const wasIdle = (facts: Facts, attempt: Attempt, dueAt: number): boolean => {
+/** Whether an attempt's worker has been idle since that attempt and its topic were due. Only the pauses between the probes of an outage are allowed. */
+export const wasIdle = (facts: Facts, attempt: Attempt, ownDueAt: number): boolean => {
+  const dueAt = Math.max(ownDueAt, topicDueAt(facts, attempt))
   const allowed = facts.noticeMillis + startMillis
   return longestIdleMillis(facts, attempt, dueAt) > allowed + longestProbePauseMillis ||
     longestIdleMillis(facts, attempt, Math.max(dueAt, outageEndBefore(facts, attempt))) > allowed

@@ -4,10 +4,10 @@
  */
 import type { Send } from "../draw/sends.ts"
 import { timeLimitMillis } from "../draw/setUp.ts"
+import type { Attempt } from "../record.ts"
 import {
   attemptsOf,
   counts,
-  deliveriesOf,
   deliveryOf,
   endOf,
   type Facts,
@@ -15,11 +15,11 @@ import {
   groupOf,
   hasEnded,
   isRewound,
-  lossesDuring,
-  partOf
+  keepsNewest,
+  lossesDuring
 } from "./facts.ts"
 
-const undecodedOf = ({ record }: Facts, { name }: Send) => record.undecoded.filter((it) => it === name).length
+const undecodedOf = ({ record }: Facts, send: Send) => record.undecoded.filter((it) => it.send === send).length
 
 const failuresOf = (facts: Facts, send: Send) =>
   attemptsOf(facts, send).filter(({ outcome }) => outcome === "failed" || outcome === "late").length +
@@ -42,22 +42,20 @@ export function* wrongEnds(facts: Facts, send: Send): Iterable<Fault> {
   }
 }
 
-/** Each `redeliverUnacknowledged` counts as an attempt, and on Key_Shared also for the messages that no handler has begun. */
-const requestsFor = (facts: Facts, send: Send) =>
-  facts.record.losses.filter(({ at, cause, part, worker }) =>
-    cause === "redeliver" && part === partOf(facts, send) &&
-    deliveriesOf(facts, send, worker).some((it) => it.at.millis <= at.millis + facts.noticeMillis)
-  ).length
+const meetsRedeliver = (facts: Facts, attempt: Attempt) =>
+  lossesDuring(facts, attempt).some(({ cause }) => cause === "redeliver")
 
 export function* earlyLetters(facts: Facts, send: Send): Iterable<Fault> {
   const { history, history: { loop, maxRedeliverCount: limit = Infinity }, record } = facts
   if (!record.letters.has(send.name) || send.flaw === "rejected") return
   const attempts = attemptsOf(facts, send)
   const failures = failuresOf(facts, send)
+  // An ordered loop starts over at `redeliverUnacknowledged`, which uses no attempt.
+  const startsOver = (it: Attempt) => keepsNewest(history) && it.outcome === "undone" && meetsRedeliver(facts, it)
   // A failed group uses an attempt too. So does a transaction's failed batch, which no handler sees. Without an
   // ordering the broker counts, for a whole batch.
-  const used = attempts.filter(({ outcome }) => outcome !== "ok" && outcome !== "paused").length +
-    undecodedOf(facts, send) + requestsFor(facts, send)
+  const used = attempts.filter((it) => it.outcome !== "ok" && it.outcome !== "paused" && !startsOver(it)).length +
+    undecodedOf(facts, send)
   const seesAll = loop !== "runTransactions" && history.ordering !== "none"
   // The dead letter breaks off the call that has met the ack timeout, which is a failure all the same.
   const hasTimedOut = send.flaw === "overruns" && history.timeLimit === "ackTimeout" &&
@@ -65,8 +63,8 @@ export function* earlyLetters(facts: Facts, send: Send): Iterable<Fault> {
       endOf(own).millis - own.start.millis >= timeLimitMillis &&
       groupOf(facts, own).length === 1
     )
-  // So is a `redeliverUnacknowledged` during a call.
-  const wasGivenBack = attempts.some((it) => lossesDuring(facts, it).some(({ cause }) => cause === "redeliver"))
+  // So is a `redeliverUnacknowledged` during a call of any other loop, as the comment of `maxRedeliverCount` says.
+  const wasGivenBack = !keepsNewest(history) && attempts.some((it) => meetsRedeliver(facts, it))
   if ((failures === 0 && !hasTimedOut && !wasGivenBack) || (seesAll && used <= limit)) {
     yield { text: `letter: ${send.name} is a dead letter after ${failures} failures of its own`, send }
   }

@@ -13,15 +13,14 @@ import {
   type Fault,
   isRewound,
   meets,
+  roundingMillis,
   shareEntry
 } from "./facts.ts"
 import { wasIdle } from "./idleness.ts"
+import { topicPausesOf } from "./topics.ts"
 
 /** The limit that the comment of `PauseAction` gives. */
 const longestOutagePauseMillis = 30_000
-
-/** The client's clock and Node's timers each count whole milliseconds. */
-const roundingMillis = 2
 
 /** Compares each attempt that has ended in a pause with the message's next one. */
 export function* wrongPauses(facts: Facts, send: Send): Iterable<Fault> {
@@ -47,7 +46,8 @@ export function* wrongPauses(facts: Facts, send: Send): Iterable<Fault> {
 
     if (pause === undefined || met(({ kind, target }) => kind === "stop" && target === worker)) continue
     const pausedAt = endOf(paused).millis
-    if (pause !== "outage" && next.start.millis + roundingMillis < pausedAt + pause.retryAfter) {
+    const isDoubtful = topicPausesOf(facts).some((it) => it.attempt === paused && it.isDoubtful)
+    if (pause !== "outage" && !isDoubtful && next.start.millis + roundingMillis < pausedAt + pause.retryAfter) {
       yield fault(`early: ${send.name} comes again after ${next.start.millis - pausedAt} ms`)
     }
 

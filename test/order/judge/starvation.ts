@@ -3,18 +3,47 @@
  * messages of its key are done. From then on that worker is not idle, and failing messages don't take every turn.
  *
  * A message that never reaches a worker shows as a `stall` or as `endless`, because the flaw `outlasts` fails until all others have ended.
+ * So does one behind another topic's pile-up, because of the flaw `down`.
  */
 import type { Send } from "../draw/sends.ts"
 import { isChunked } from "../draw/setUp.ts"
-import type { Attempt } from "../record.ts"
-import { attemptsOf, callsOf, deliveryOf, endOf, type Facts, type Fault, lettersOf, meets, removalOf } from "./facts.ts"
+import type { Attempt, Delivery } from "../record.ts"
+import {
+  attemptsOf,
+  callsOf,
+  deliveryOf,
+  endOf,
+  type Facts,
+  type Fault,
+  groupOf,
+  lettersOf,
+  lossesOf,
+  meets,
+  removalOf,
+  slackOf
+} from "./facts.ts"
 import { earlierAttempts } from "./handOvers.ts"
 import { wasIdle } from "./idleness.ts"
+import { mayBeClosed, shareLoop } from "./topics.ts"
+import { callOutOfTurn, wasLeftOut } from "./turns.ts"
 
 /** A message that gets this many retries, while no other has a first attempt, has had more than its turn. */
 const mostTurns = 3
 
 const hasFailed = ({ outcome }: Attempt) => outcome === "paused" || outcome === "failed"
+
+/** A key is in one group at a time, and a failed group lasts until the last call of its halves has ended. */
+const groupEndOf = (facts: Facts, attempt: Attempt): number => {
+  const group = groupOf(facts, attempt).map(({ send }) => send)
+  let end = endOf(attempt)
+  if (group.length === 1 || attempt.outcome === "ok") return end.millis
+  for (const call of callsOf(facts.record.attempts.filter((it) => shareLoop(it, attempt)))) {
+    const [{ start }] = call
+    const followsAtOnce = start.tick > end.tick && start.millis <= end.millis + slackOf(facts)
+    if (followsAtOnce && call.every(({ send }) => group.includes(send))) end = endOf(call[0])
+  }
+  return end.millis
+}
 
 const readyAt = (facts: Facts, attempt: Attempt): number => {
   const { history, record } = facts
@@ -28,7 +57,7 @@ const readyAt = (facts: Facts, attempt: Attempt): number => {
   return Math.max(
     arrival,
     ...record.attempts.filter((it) => it.send.key === send.key && it.start.tick < start.tick).map((it) =>
-      endOf(it).millis
+      groupEndOf(facts, it)
     ),
     ...earlier.flatMap((it) => lettersOf(facts, it)).filter((at) => at <= start.millis)
   )
@@ -47,6 +76,7 @@ const hogBefore = (facts: Facts, attempt: Attempt, from: number): Send | undefin
     if (isFresh || call.length > 1 || call[0].start.millis <= from) continue
     // In an outage a good message would fail too.
     if (meets(facts, call[0].start.millis, call[0].start.millis, ({ kind }) => kind === "outage")) continue
+    if (mayBeClosed(facts, attempt, call[0].start.millis)) continue
     const [{ send }] = call
     turns.set(send, (turns.get(send) ?? 0) + 1)
     if (turns.get(send) === mostTurns) return send
@@ -67,6 +97,11 @@ const mayWait = (facts: Facts, { start, worker }: Attempt, from: number) => {
     )
 }
 
+/** A stream begins with its first chunk, so the latest arrival of its last one can be of a copy that its worker has lost. */
+const isAheadOfLastChunk = (facts: Facts, attempt: Attempt, { at }: Delivery) =>
+  facts.history.payloads === "streams" && attempt.send.isLarge &&
+  lossesOf(facts, attempt).some((loss) => at.tick < loss.at.tick && loss.at.tick < attempt.start.tick)
+
 export function* starvation(facts: Facts, send: Send): Iterable<Fault> {
   // A full budget stops the other keys too.
   if (send.flaw !== undefined || facts.history.maxReceiveBytes !== undefined) return
@@ -75,7 +110,7 @@ export function* starvation(facts: Facts, send: Send): Iterable<Fault> {
     // A consumer may know a new copy for one that it holds or pauses.
     const previous = earlierAttempts(facts, attempt).at(-1)
     if (previous !== undefined && (!facts.history.durable || hasFailed(previous))) continue
-    if (delivery === undefined) continue
+    if (delivery === undefined || isAheadOfLastChunk(facts, attempt, delivery)) continue
     const from = readyAt(facts, attempt)
     if (mayWait(facts, attempt, delivery.at.millis)) continue
     const fault = (text: string): Fault => ({
@@ -86,5 +121,9 @@ export function* starvation(facts: Facts, send: Send): Iterable<Fault> {
     const hog = hogBefore(facts, attempt, from)
     if (hog !== undefined) yield fault(`${hog.name} is tried again and again`)
     if (wasIdle(facts, attempt, from)) yield fault(`${attempt.worker} is idle`)
+    if (facts.history.topics === 1) continue
+    const outOfTurn = callOutOfTurn(facts, attempt, from)
+    if (outOfTurn !== undefined) yield fault(`the topic of ${outOfTurn.send.name} takes every turn`)
+    if (wasLeftOut(facts, attempt, from)) yield fault(`${attempt.worker} has a free worker`)
   }
 }
