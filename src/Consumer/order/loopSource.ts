@@ -44,7 +44,7 @@ interface Deps {
 class Group {
   /** For each topic, the waiting messages that can follow one of the group. */
   readonly following = new Map<TopicPlaces<Ticket>, Fifo<Ticket>>()
-  /** The topic of the last message, if the next one should be of that topic too. */
+  /** The topic of the last message. It fills the group while it can, or a failing topic would have a message in every group. */
   topic: TopicQueue | undefined
   /** Without an ordering: the last message's entry, if its other messages must follow. */
   entry: DeliveredEntry | undefined
@@ -134,7 +134,7 @@ export class LoopSource implements Source, Taker {
 
   // ---- the scheduling policy -----------------------------------------------------------------------------------
 
-  /** What a group needs before the next topic has its turn: the rest of an entry, or further messages of a topic that must be alone. */
+  /** What a group needs before the next topic has its turn: the rest of an entry, or further messages of its topic. */
   private continuing({ entry, topic }: Group): Undecoded | undefined {
     const { rest } = this
     while (rest.length > 0 && rest.peek()!.status !== "waiting") rest.shift()
@@ -277,7 +277,7 @@ export class LoopSource implements Source, Taker {
   }
 
   shift(): boolean {
-    const { deps: { limits, queue }, group, list, queued, ticket } = this
+    const { deps: { queue }, group, list, queued, ticket } = this
     if (this.pending !== undefined) {
       this.pending = undefined
       return true
@@ -287,7 +287,7 @@ export class LoopSource implements Source, Taker {
     queue.turns.end(topic)
     if (places !== undefined) this.passTurnWithin(places, ticket && list)
     if (group !== undefined) {
-      group.topic = limits.needsOwnGroup(topic) ? topic : undefined
+      group.topic = topic
       if (this.settings.keepsBatches && !this.isOrdered) group.entry = (ticket?.message ?? queued!).received
     }
     this.ticket = this.queued = undefined

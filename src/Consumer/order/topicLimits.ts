@@ -74,7 +74,7 @@ export class TopicLimits {
   }
 
   /** Whether a topic shares no group with others. In a mixed group, a call that hangs or fails would count against all its topics. */
-  needsOwnGroup(topic: TopicQueue): boolean {
+  private needsOwnGroup(topic: TopicQueue): boolean {
     return this.perTopic !== Infinity || (this.trials.size > 0 && this.trials.has(topic))
   }
 
@@ -138,7 +138,9 @@ export class TopicLimits {
     const topic = this.topicOf(message)
     const trial = this.trials.getOrInsert(topic, { topic, dueAt: undefined, probe: undefined, goesOn: true })
     // A topic whose messages have gone to a peer has none for a probe.
-    const isStuck = () => this.trials.get(topic) === trial && (trial.dueAt ?? trial.probe ?? topic.hasMore) !== false
+    const isStuck = () =>
+      this.trials.get(topic) === trial && this.deps.queue.hasTopic(topic) &&
+      (trial.dueAt ?? trial.probe ?? topic.hasMore) !== false
     this.deps.stuck.note(trial, message.received.session.settings.baseTopic, "paused", isStuck)
     trial.goesOn = true
     if (trial.dueAt !== undefined) this.paused.delete(trial, trial.dueAt)
@@ -155,7 +157,8 @@ export class TopicLimits {
   private readonly endDue = (now: number): void => {
     for (const trial of this.paused.takeDue(now)) {
       trial.dueAt = undefined
-      trial.topic.enter()
+      if (this.deps.queue.hasTopic(trial.topic) || trial.probe !== undefined) trial.topic.enter()
+      else this.trials.delete(trial.topic)
     }
     this.deps.timers.setAt(this.endDue, this.paused.nextDue)
     this.deps.wake()

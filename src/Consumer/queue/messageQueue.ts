@@ -105,6 +105,11 @@ export class MessageQueue {
     this.lastPart = undefined
   }
 
+  /** False once the topic is forgotten. */
+  hasTopic(topic: TopicQueue): boolean {
+    return this.topics.get(topic.name) === topic
+  }
+
   /** Whether a session has queued messages that a loop has passed over, with their partition or their whole topic. */
   isPassedOver(session: Session): boolean {
     const { isResting, items, topic } = this.partOf(session)

@@ -28,6 +28,10 @@ export class PartQueue implements Account {
     this.topic = topic
   }
 
+  get isPartition(): boolean {
+    return this.session.settings.topic !== this.session.settings.baseTopic
+  }
+
   /** Call it whenever a loop may have become able to take the part's messages. */
   resume(): void {
     if (this.isResting) this.topic.resume(this)
@@ -57,6 +61,8 @@ export class TopicQueue extends Turner {
   size = 0
   /** How many of its messages have a ticket. They may start too, although they have left the queue. `Places` writes it. */
   tickets = 0
+  /** `Budget` writes it. */
+  waitingBytes = 0
   /** What `order/places.ts` keeps for it. */
   places: object | undefined
   private readonly turns: Turns<TopicQueue>

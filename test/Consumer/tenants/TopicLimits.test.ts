@@ -1,7 +1,9 @@
 /** The action `{ retryAfter, scope: "topic" }`, and the option `concurrencyPerTopic`. */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Effect } from "effect"
+import * as Codec from "../../../src/Codec.ts"
 import type { Message } from "../../../src/Message.ts"
+import * as Topic from "../../../src/Topic.ts"
 import { attempt, promiseClient, texts } from "../../guarantees/receivingWays.ts"
 import { logs } from "../../support/logs.ts"
 import { numberOf, ownRegistry, states } from "../../support/metrics.ts"
@@ -139,6 +141,48 @@ describe(`scope: "topic"`, () => {
       assert.sameMembers(run.done(), [...keysOf("b", 3), ...keysOf("c", 3)])
       same(run.calls.filter(({ hasFailed }) => hasFailed).map(({ values }) => values.length), [9, 3])
     }))
+
+  it.effect("doesn't pause them because one topic of the group has asked for something else", () =>
+    Effect.gen(function*() {
+      const { consume, send } = yield* tenants(["down", "b", "other"])
+      send(...["down", "b", "other"].flatMap((name) => keysOf(name, 3)))
+      const consumer = yield* consume()
+      yield* after(100)
+      const run = yield* start(consumer, "runBatches", (value) => tenantOf(value) === "down" ? "503" : undefined, {
+        onFailure: (_, { value }) => tenantOf(value) === "other" ? "nack" : pausesTopic
+      })
+      yield* after(9000, 9)
+      assert.sameMembers(ofTenant(run.done(), "b"), keysOf("b", 3))
+    }))
+
+  it.effect("doesn't pause a topic for a message of the retry topic in its group", () =>
+    Effect.gen(function*() {
+      const { broker, consume, send } = yield* tenants(["b"])
+      const consumer = yield* consume({ type: "shared", deadLetter: { topic: "dead", retryTopic: "again" } })
+      send(...keysOf("b", 3))
+      broker.publishRaw("again", {}, "down/k/0")
+      yield* after(100)
+      const run = yield* start(consumer, "runBatches", (value) => tenantOf(value) === "down" ? "503" : undefined, {
+        onFailure: () => pausesTopic
+      })
+      yield* after(9000, 9)
+      same([run.calls[0].values.length, run.done()], [4, keysOf("b", 3)])
+    }))
+
+  it.effect("no longer counts a paused topic that a pattern has lost", () =>
+    Effect.gen(function*() {
+      const { broker, consume, send } = yield* tenants([])
+      send("down/k/0")
+      const topic = Topic.matching("persistent://public/default/down.*", { codec: Codec.string })
+      yield* start(yield* consume({ topic }), "run", () => "503", {
+        onFailure: () => ({ retryAfter: "1 day", scope: "topic" })
+      })
+      yield* after(1000)
+      same(yield* numberOf("pulsar_consumer_paused_topics"), 1)
+      broker.deleteTopic("down")
+      yield* after(180_000, 18)
+      same(yield* numberOf("pulsar_consumer_paused_topics"), 0)
+    }).pipe(ownRegistry))
 
   it.effect("works with promises, where it follows the calls of retry", () =>
     Effect.gen(function*() {

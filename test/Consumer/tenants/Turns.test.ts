@@ -30,12 +30,40 @@ describe("topics take turns", () => {
     same(ofTenant(values, "a"), times(50, (i) => `a/k${i}/0`))
   }
 
-  it.effect.each(everyWay)("under $loop on $type", ({ loop, type }) =>
+  it.effect.each(types)("under run on %s", (type) =>
     Effect.gen(function*() {
-      const run = yield* start(yield* queued(type), loop, () => undefined, { maxMessages: 7 })
+      const run = yield* start(yield* queued(type), "run", () => undefined)
       yield* after(1000, 5)
       assertTurns(run.done())
     }))
+
+  it.effect.each(everyWay.filter(({ loop }) => loop !== "run"))(
+    "with a group each, under $loop on $type",
+    ({ loop, type }) =>
+      Effect.gen(function*() {
+        const run = yield* start(yield* queued(type), loop, () => undefined, { maxMessages: 3 })
+        yield* after(1000, 5)
+        assert.sameMembers(run.done().slice(0, 9).map(tenantOf), [..."aaabbbcaa"])
+        same(ofTenant(run.done(), "a"), times(50, (i) => `a/k${i}/0`))
+      })
+  )
+
+  it.effect.each(types)(
+    "so that a failing topic's backlog spoils no group of another's on %s",
+    (type) =>
+      Effect.gen(function*() {
+        const names = ["down", "b", "c"]
+        const { consume, send } = yield* tenants(names)
+        send(...names.flatMap((name) => times(60, (i) => `${name}/k${i}/0`)))
+        const consumer = yield* consume({ type })
+        yield* after(100)
+        const errorOf = (value: string) => down(value) && { isRetryable: true }
+        const run = yield* start(consumer, "runBatches", errorOf, { maxMessages: 20 })
+        yield* after(500, 5)
+        const failed = run.calls.flatMap(({ hasFailed, values }) => hasFailed ? values.map(tenantOf) : [])
+        same([run.done().length, new Set(failed)], [120, new Set(["down"])])
+      })
+  )
 
   it.effect("for receive", () =>
     Effect.gen(function*() {
@@ -145,6 +173,34 @@ describe("maxReceiveBytes", () => {
       send(...times(20, (i) => `quiet0/k/${i}`))
       yield* after(100)
       assert.lengthOf(run.done(), 20)
+    }).pipe(ownRegistry))
+
+  const usedShare = Effect.map(Effect.andThen(after(100), numberOf("pulsar_consumer_budget_used_ratio")), Number)
+
+  it.effect("gives a topic's partitions one share together", () =>
+    Effect.gen(function*() {
+      const { broker, consume, pileUp } = yield* tenants(["down", "b", "c", "d"])
+      broker.createPartitionedTopic("down", 8)
+      yield* start(yield* consume({ maxReceiveBytes: 1024 * 1024 }), "run", down, waitsLong)
+      for (let i = 0; i < 8; i++) {
+        for (let j = 0; j < 300; j++) {
+          broker.publishRaw(`down-partition-${i}`, { partitionKey: `k${i}` }, `down/k${i}/${j}`)
+        }
+        // The first partition leaves room for the others.
+        if (i === 0) assert.closeTo(yield* usedShare, 0.5 / Math.SQRT2, 0.02)
+      }
+      assert.closeTo(yield* usedShare, 0.5, 0.03)
+      pileUp("down-too", 1000, "b")
+      assert.closeTo(yield* usedShare, 0.75, 0.03)
+    }).pipe(ownRegistry))
+
+  it.effect("leaves room for the later topics of a pattern that has only one", () =>
+    Effect.gen(function*() {
+      const { consume, pileUp } = yield* tenants([])
+      pileUp("down", 1000)
+      const topic = Topic.matching("persistent://public/default/down.*", { codec: Codec.string })
+      yield* start(yield* consume({ topic, maxReceiveBytes: 1024 * 1024 }), "run", down, waitsLong)
+      assert.closeTo(yield* usedShare, Math.SQRT1_2, 0.02)
     }).pipe(ownRegistry))
 
   it.effect.each(["keyShared", "failover"] as const)(
