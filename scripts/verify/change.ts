@@ -8,8 +8,17 @@ import { alone, paired, soak, type Tasks, vitest } from "./task.ts"
 
 const git = (...args: ReadonlyArray<string>) => execFileSync("git", args, { encoding: "utf8", stdio: "pipe" })
 
-export const defaultBase = (): string =>
-  spawnSync("git", ["rev-parse", "--abbrev-ref", "@{upstream}"], { encoding: "utf8" }).stdout?.trim() || lastRelease
+const branchAt = (ref: string): string | undefined => {
+  const { status, stdout } = spawnSync("git", ["rev-parse", "--abbrev-ref", ref], { encoding: "utf8" })
+  return status === 0 ? stdout.trim() : undefined
+}
+
+/** The branch that this one is meant to join. After `git push -u` the upstream is this branch's own copy, which hides the change. */
+export const defaultBase = (): string => {
+  const upstream = branchAt("@{upstream}")
+  const isOwnCopy = upstream?.endsWith(`/${branchAt("HEAD")}`) === true
+  return (isOwnCopy ? undefined : upstream) ?? branchAt("origin/HEAD") ?? lastRelease
+}
 
 /** The files that have changed since this branch has left `base`, committed or not. A moved file counts in both places. */
 export const changedFiles = (base: string): ReadonlyArray<string> =>
