@@ -14,6 +14,8 @@ interface Trial {
   /** The end of the pause. Undefined once it has ended. */
   dueAt: number | undefined
   probe: unknown
+  /** The messages of the probe. */
+  probed?: ReadonlySet<Envelope> | undefined
   /** Whether the present probe has shown that the trial must go on. */
   goesOn: boolean
 }
@@ -69,8 +71,10 @@ export class TopicLimits {
     return this.probesLeft > 0
   }
 
-  isPaused(message: Envelope): boolean {
-    return this.trials.size > 0 && this.trials.get(this.topicOf(message))?.dueAt !== undefined
+  /** Whether a message of a running job may have no further call, because its topic pauses, or is on trial with another job. */
+  mustWait(message: Envelope): boolean {
+    const trial = this.trials.size === 0 ? undefined : this.trials.get(this.topicOf(message))
+    return trial !== undefined && (trial.dueAt !== undefined || trial.probed?.has(message) !== true)
   }
 
   /** Whether a topic shares no group with others. In a mixed group, a call that hangs or fails would count against all its topics. */
@@ -100,6 +104,7 @@ export class TopicLimits {
       const trial = this.trials.get(topic)
       if (trial === undefined) continue
       trial.probe = job
+      trial.probed = new Set(messages)
       trial.goesOn = false
       this.probesLeft--
     }
@@ -121,7 +126,7 @@ export class TopicLimits {
 
   private onProbeEnded(topic: TopicQueue): void {
     const trial = this.trials.get(topic)!
-    trial.probe = undefined
+    trial.probe = trial.probed = undefined
     this.probesLeft++
     for (const waiting of this.awaitingProbe) waiting.enter()
     this.awaitingProbe.clear()
