@@ -158,3 +158,14 @@ exception("a stream that begins long after the arrival of a lost copy", "starvat
   "without the loss": { happenings: [] },
   "if it is no stream": { payloads: "chunks" }
 })
+
+// ---- the shared connection -------------------------------------------------------------------------------------
+
+exception("a repeat after a request for statistics has met another topic's unload", "repeat", {
+  calls: [call(0, 0), call(1000, 0)],
+  happenings: [["unload", 100, "q"]],
+  hangUp: { at: 110, wasAsking: true }
+}, {
+  "without that request": { hangUp: { at: 110, wasAsking: false } },
+  "without the unload": { happenings: [] }
+})

@@ -68,6 +68,8 @@ export interface Loss {
    */
   readonly cause: "connection" | "closed" | "passive" | "rewound" | "redeliver" | "seek" | "leave" | "kill"
   readonly at: Moment
+  /** Whether a request for a consumer's statistics was open on the connection. */
+  readonly wasAsking?: boolean
 }
 
 /** The arrival of an entry at a worker. */

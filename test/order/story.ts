@@ -38,6 +38,8 @@ export interface Story extends Partial<Omit<History, "seeks">> {
   readonly areLarge?: boolean
   /** Whether the messages are one batch. */
   readonly isBatch?: boolean
+  /** A connection of `w0` that ends without a cut. */
+  readonly hangUp?: { readonly at: number; readonly wasAsking: boolean }
   /** Whether a peer's seek leaves `w0` open. */
   readonly missesSeek?: boolean
   /** The topic of each message. Each topic has a key of its own. */
@@ -100,6 +102,9 @@ export const factsOf = (story: Story): Facts => {
     const [kind, at, target = isOfPart(kind) ? "p" : "w0"] = event
     if (kind !== "takeover") record.happenings.push({ kind, target, from: at, to: at })
     record.losses.push(...lossesAt(event).filter(({ worker }) => !(story.missesSeek && worker === "w0")))
+  }
+  if (story.hangUp !== undefined) {
+    record.losses.push({ ...story.hangUp, worker: "w0", part: "p", cause: "connection", at: moment(story.hangUp.at) })
   }
   for (const { name, place } of sends) {
     record.stored.set(name, { part: "p", id: new MessageId(1n, isBatch ? 0n : BigInt(place)) })

@@ -29,6 +29,7 @@ const idOf = ({ consumerId }: { readonly consumerId: Parameters<typeof Uint64.to
 export const tapsOf = (record: Record, now: () => Moment, worker: string, subscription: string) => (): Tap => {
   /** The subscription's consumers by their ids. A reading of stored chunks has a subscription of its own. */
   const consumers = new Map<string, { readonly part: string; hasMessages: boolean }>()
+  let openQuestions = 0
   const lose = (id: string, cause: Loss["cause"]) => {
     const consumer = consumers.get(id)
     if (consumer === undefined) return
@@ -36,16 +37,18 @@ export const tapsOf = (record: Record, now: () => Moment, worker: string, subscr
     if (cause === "connection" || cause === "closed") consumers.delete(id)
     else if (!consumer.hasMessages) return
     if (cause === "passive") consumer.hasMessages = false
-    record.losses.push({ worker, part: consumer.part, cause, at: now() })
+    record.losses.push({ worker, part: consumer.part, cause, at: now(), wasAsking: openQuestions > 0 })
   }
   return {
-    onWritten: commandReader(({ subscribe }) => {
+    onWritten: commandReader(({ consumerStats, subscribe }) => {
+      if (consumerStats != null) openQuestions++
       if (subscribe?.subscription !== subscription) return
       // A consumer that subscribes again may do so with a new id.
       for (const [id, { part }] of consumers) if (part === subscribe.topic) consumers.delete(id)
       consumers.set(idOf(subscribe), { part: subscribe.topic, hasMessages: false })
     }),
-    onRead: commandReader(({ activeConsumerChange: notice, closeConsumer, message }) => {
+    onRead: commandReader(({ activeConsumerChange: notice, closeConsumer, consumerStatsResponse, message }) => {
+      if (consumerStatsResponse != null) openQuestions--
       if (closeConsumer != null) lose(idOf(closeConsumer), "closed")
       if (notice != null) lose(idOf(notice), notice.isActive ? "rewound" : "passive")
       const consumer = message == null ? undefined : consumers.get(idOf(message))

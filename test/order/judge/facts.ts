@@ -106,10 +106,18 @@ export const deliveryOf = (facts: Facts, { send, start, worker }: Attempt): Deli
 export const meets = (facts: Facts, from: number, to: number, isOfKind: (happening: Happening) => boolean) =>
   facts.record.happenings.some((it) => isOfKind(it) && it.from <= to && from <= it.to + facts.noticeMillis)
 
-/** Only a trouble excuses a lost connection. A broker also ends the connection of a client that breaks the protocol. */
-const hasReason = (facts: Facts, { at, cause, worker }: Loss) =>
+/**
+ * Only a trouble excuses a lost connection. A broker also ends the connection of a client that breaks the protocol, and of one that asks
+ * about a consumer which an unload has just removed.
+ */
+const hasReason = (facts: Facts, { at, cause, wasAsking = false, worker }: Loss) =>
   cause !== "connection" ||
-  meets(facts, at.millis, at.millis, ({ kind, target }) => kind === "crash" || (kind === "cut" && target === worker))
+  meets(
+    facts,
+    at.millis,
+    at.millis,
+    ({ kind, target }) => kind === "crash" || (kind === "cut" && target === worker) || (kind === "unload" && wasAsking)
+  )
 
 /** The losses of an attempt's worker that concern its message. */
 export const lossesOf = (facts: Facts, { send, worker }: Attempt): ReadonlyArray<Loss> =>
