@@ -82,6 +82,8 @@ export const costly = [
   "test/sweep/sweep.test.ts",
   // It takes two million entries.
   "test/Consumer/order/ManyWaiting.test.ts",
+  // It subscribes to 2,000 topics, three times.
+  "test/Consumer/tenants/Heap.test.ts",
   // Other files cover their subjects at a lower cost.
   "test/ClaimCheck/s3.broker.test.ts",
   "test/Consumer/Memory.test.ts",
