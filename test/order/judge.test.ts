@@ -666,3 +666,14 @@ exception(
   { calls: inOrder },
   { "if they are another's": { calls: [call(0, 0, { hasWrongBytes: true })] } }
 )
+
+const sparedBesidePeer = [call(200, 0, { to: 1000 }), call(600, 0, { to: 3000, ...onPeer }), call(1100, 1)]
+
+exception("a peer's call of a message that a spared attempt has acknowledged", "overlap", {
+  type: "keyShared",
+  calls: [call(0, 0, { to: 101, outcome: "undone" }), ...sparedBesidePeer],
+  happenings: [["cut", 100], ["cut", 500]]
+}, {
+  "on Failover": { type: "failover" },
+  "if that was the first attempt": { calls: sparedBesidePeer }
+})

@@ -3,7 +3,7 @@
  * `newest.ts` know no others.
  */
 import type { Attempt, Loss } from "../record.ts"
-import { endOf, type Facts, isRewound, keepsNewest, type Lane, lossesDuring, lossesOf, removalOf } from "./facts.ts"
+import { attemptsOf, deliveryOf, endOf, type Facts, hasSucceeded, isOverBefore, isRewound, keepsNewest, type Lane, lossesDuring, lossesOf, removalOf } from "./facts.ts"
 
 /** After these a message may well come back to the same worker, so its next attempt is not interrupted again. */
 const isUncertain = ({ cause }: Loss) => cause !== "passive"
@@ -28,11 +28,19 @@ export const goesOn = (facts: Facts, attempt: Attempt, loss: Loss): boolean =>
   attempt.hasAcked === true || (isUncertain(loss) && isSpared(facts, attempt)) ||
   lossesDuring(facts, attempt).some(({ at, cause }) => cause === "seek" && at.tick <= loss.at.tick)
 
+/** Whether another worker's spared attempt has acknowledged a message which this attempt's worker had got meanwhile. */
+const isAckedBySpared = (facts: Facts, attempt: Attempt, before: Attempt) =>
+  attemptsOf(facts, attempt.send).some((it) =>
+    it.worker !== attempt.worker && hasSucceeded(it) && isOverBefore(it, before) && isSpared(facts, it) &&
+    (deliveryOf(facts, attempt) ?? { at: attempt.start }).at.millis <= endOf(it).millis + facts.noticeMillis
+  )
+
 /** Whether an attempt may still run when a peer has begun `peers`, an attempt of the same key. */
 export const mayOutlast = (facts: Facts, attempt: Attempt, peers: Attempt): boolean => {
   const { history, noticeMillis } = facts
   // Key_Shared moves a key as soon as its messages are acknowledged or removed.
-  const isFree = attempt.hasAcked === true || removalOf(facts, attempt.send) <= peers.start.millis
+  const isFree = attempt.hasAcked === true || removalOf(facts, attempt.send) <= peers.start.millis ||
+    isAckedBySpared(facts, attempt, peers)
   if (isFree && history.type === "keyShared") return true
   if (!keepsNewest(history)) return isRewound(facts, attempt, peers.start.millis)
   const losses = lossesOf(facts, attempt).filter(({ at }) => attempt.start.tick < at.tick)
