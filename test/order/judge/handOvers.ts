@@ -3,7 +3,20 @@
  * `newest.ts` know no others.
  */
 import type { Attempt, Loss } from "../record.ts"
-import { attemptsOf, deliveryOf, endOf, type Facts, hasSucceeded, isOverBefore, isRewound, keepsNewest, type Lane, lossesDuring, lossesOf, removalOf } from "./facts.ts"
+import {
+  attemptsOf,
+  deliveryOf,
+  endOf,
+  type Facts,
+  hasSucceeded,
+  isOverBefore,
+  isRewound,
+  keepsNewest,
+  type Lane,
+  lossesDuring,
+  lossesOf,
+  removalOf
+} from "./facts.ts"
 
 /** After these a message may well come back to the same worker, so its next attempt is not interrupted again. */
 const isUncertain = ({ cause }: Loss) => cause !== "passive"
