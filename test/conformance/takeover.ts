@@ -127,7 +127,7 @@ const scenario = Effect.fnUntraced(function*(
   yield* until(() => begun.length >= stopAt + (name === "run by key" ? keys : 1))
   begun.length = 0
 
-  const isOrdered = type === "keyShared" || type === "failover"
+  const isOrdered = type !== "shared"
   if (event === "a seek") {
     yield* consumer.seek(idOf(receipts[seekTo]), { inclusive: true })
     yield* gate.open
@@ -148,7 +148,7 @@ const scenario = Effect.fnUntraced(function*(
       yield* until(() => broker.backlog(topic.name, "s"), (backlog) => backlog === 0)
       yield* gate.open
     }))
-    // The other types work through their queue during the outage, unless the work needs the broker.
+    // A Shared consumer works through its queue during the outage, unless the work needs the broker.
     if (!isOrdered && name !== "runTransactions") yield* until(() => begun.includes(last - 1))
     if (event === "a cut connection") yield* Effect.promise(() => proxy.set("open"))
     else for (const socket of sockets) socket.resume()
@@ -159,7 +159,7 @@ const scenario = Effect.fnUntraced(function*(
   yield* eventually("no backlog", () => broker.backlog(topic.name, "s"), (backlog) => backlog === 0)
 
   assert.includeMembers([...done], values.slice(event === "a seek" ? seekTo : 0))
-  const emitsMany = api !== "promises" && type === "shared" && (name === "messages" || name === "deliveries")
+  const emitsMany = api !== "promises" && !isOrdered && (name === "messages" || name === "deliveries")
   if (event === "a seek") {
     assert.deepStrictEqual(begun.filter((number) => number < seekTo), emitsMany ? values.slice(stopAt + 1, 15) : [])
     assert.lengthOf(lines.filter((line) => line.includes("maxMessagesPerPull")), emitsMany ? 1 : 0)
