@@ -51,6 +51,8 @@ export const costly = [
   "test/cli/roles.broker.test.ts",
   "test/conformance/http.broker.test.ts",
   "test/conformance/unreadable.broker.test.ts",
+  // It starts and kills some twenty workers.
+  "test/Sql/crashes.broker.test.ts",
   // It waits for a minute.
   "test/large/pauses.broker.test.ts",
   // Each takes two minutes, and the gate has its cases on TestBroker.
