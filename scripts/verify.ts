@@ -43,10 +43,15 @@ const { positionals: named, values } = orStop(() =>
       seed: { type: "string" },
       release: { type: "boolean" },
       nightly: { type: "boolean" },
-      list: { type: "boolean" }
+      list: { type: "boolean" },
+      help: { type: "boolean" }
     }
   })
 )
+if (values.help === true) {
+  console.log(usage)
+  process.exit(0)
+}
 
 const pick = (tasks: Tasks, names: ReadonlyArray<string>): Tasks =>
   Object.fromEntries(names.map((name) => [name, tasks[name]]))

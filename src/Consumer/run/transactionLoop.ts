@@ -376,7 +376,7 @@ class TransactionLoop<A, R> {
 
   /**
    * The messages of a group that a transaction can still acknowledge. Without `batchIndexAck` it can acknowledge only
-   * whole batches, so the messages of a batch that is only partly in the group are nacked.
+   * whole batches, so the messages of a batch that is only partly in the group pause with the others, or are nacked.
    */
   private readonly committable = Effect.fnUntraced({ self: this }, function*(
     this: TransactionLoop<A, R>,
@@ -389,9 +389,16 @@ class TransactionLoop<A, R> {
       takeBack(this.deps, group).filter((message) => letters?.attachIfInFlight(message) !== true)
     )
     if (batchIndexAck) return messages
-    const stranded = [...Map.groupBy(messages, ({ received }) => received)]
+    const parted = [...Map.groupBy(messages, ({ received }) => received)]
       .flatMap(([received, own]) => own.length < countUnacknowledged(received) ? own : [])
-    if (stranded.length === 0) return messages
+    if (parted.length === 0) return messages
+    const { paused = [], stranded = [] } = Object.groupBy(
+      parted,
+      (message) => this.deps.messageDelivery.holds.pauseWithBatch(message) ? "paused" : "stranded"
+    )
+    const gone = new Set(paused)
+    const left = () => inTurn(this.deps, takeBack(this.deps, messages.filter((message) => !gone.has(message))))
+    if (stranded.length === 0) return left()
     giveBack(stranded, "blameless")
     yield* logWarning(
       "transaction_splits_batch",
@@ -401,7 +408,7 @@ class TransactionLoop<A, R> {
       } on will be redelivered with another message of ` +
         "their batch, because a transaction acknowledges a whole batch; batchIndexAck lets them commit alone"
     )
-    return inTurn(this.deps, takeBack(this.deps, messages))
+    return left()
   })
 
   /** Nacks messages whose handler has failed, and never dead-letters them. */

@@ -50,8 +50,9 @@ export function* earlyLetters(facts: Facts, send: Send): Iterable<Fault> {
   if (!record.letters.has(send.name) || send.flaw === "rejected") return
   const attempts = attemptsOf(facts, send)
   const failures = failuresOf(facts, send)
-  // An ordered loop starts over at `redeliverUnacknowledged`, which uses no attempt.
-  const startsOver = (it: Attempt) => keepsNewest(history) && it.outcome === "undone" && meetsRedeliver(facts, it)
+  // Starting over uses no attempt.
+  const startsOver = (it: Attempt) =>
+    keepsNewest(history) && it.outcome === "undone" && lossesDuring(facts, it).length > 0
   // A failed group uses an attempt too. So does a transaction's failed batch, which no handler sees. Without an
   // ordering the broker counts, for a whole batch.
   const used = attempts.filter((it) => it.outcome !== "ok" && it.outcome !== "paused" && !startsOver(it)).length +
