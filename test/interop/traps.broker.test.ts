@@ -1,5 +1,6 @@
 /**
- * Each cell of the table "Pulsar's usual traps" in docs/migrating.md. `java/Traps.java` runs the same steps with the Java client.
+ * Each cell of the table "Pulsar's usual traps" in docs/migrating.md, except the row for tenants, which `bench/isolation.ts` measures.
+ * `java/Traps.java` runs the same steps with the Java client.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Queue, Schema, type Scope, Stream } from "effect"
