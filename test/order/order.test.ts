@@ -14,6 +14,7 @@ for (let seed = 0; seed < 30; seed++) it(`history ${seed}`, () => check(seed))
 
 /** Each of these fails without the mend of a fault that few histories meet. A change of the draw must find such seeds anew. */
 const pinned = {
+  339464737: "a second loss meets a half of the group that was spared",
   2012: "in runTransactions, a claim's neighbours wait with it for its store, and use no attempt",
   10159: "the halves of an older group wait for a topic's probe",
   182: "another loop ends the message before one that waits for this loop's outage",

@@ -8,6 +8,7 @@ import {
   deliveryOf,
   endOf,
   type Facts,
+  groupOf,
   hasSucceeded,
   isOverBefore,
   isRewound,
@@ -32,9 +33,20 @@ export const isCutOffAgain = (facts: Facts, earlier: Attempt, attempt: Attempt):
     second.some(({ at }) => at.tick > first[0].at.tick)
 }
 
-/** Only the very next attempt after an interruption is spared. */
-const isSpared = (facts: Facts, attempt: Attempt): boolean =>
-  earlierAttempts(facts, attempt).slice(-1).some((previous) => isCutOffAgain(facts, previous, attempt))
+/** Whether `part` has a half of the failed group of `whole`, with no loss in between. */
+const isHalfOf = (facts: Facts, whole: Attempt, part: Attempt): boolean => {
+  const [all, some] = [whole, part].map((it) => groupOf(facts, it).map(({ send }) => send))
+  return whole.pause === undefined && whole.redeliveryCount === part.redeliveryCount && some.length < all.length &&
+    some.every((send) => all.includes(send)) &&
+    !lossesOf(facts, part).some(({ at }) => whole.start.tick < at.tick && at.tick < part.start.tick)
+}
+
+/** Only the very next attempt after an interruption is spared. The calls for the halves of its group belong to it. */
+const isSpared = (facts: Facts, attempt: Attempt): boolean => {
+  const earlier = earlierAttempts(facts, attempt)
+  for (let part = attempt; earlier.length > 0 && isHalfOf(facts, earlier.at(-1)!, part);) part = earlier.pop()!
+  return earlier.slice(-1).some((previous) => isCutOffAgain(facts, previous, attempt))
+}
 
 /** Whether the consumer lets a handler go on at this loss. */
 export const goesOn = (facts: Facts, attempt: Attempt, loss: Loss): boolean =>
