@@ -37,14 +37,17 @@ const shapes: Record<string, Partial<Producer.Options<Uint8Array>>> = {
   "chunks": { sending: "chunk", maxMessageSize: 1000 }
 }
 
+/** With such a key, each entry's head needs an allocation of its own. Shorter ones share a slab. */
+const long = (key: string) => key.repeat(17_000)
+
 /** Sends while allocation number `index` fails. Returns false if there were fewer allocations. */
 const sendWithFault = Effect.fnUntraced(function*(options: Partial<Producer.Options<Uint8Array>>, index: number) {
   const { broker, client } = yield* start()
   const producer = yield* Effect.provideService(Producer.make({ topic, ...options }), PulsarClient.PulsarClient, client)
   const value = new Uint8Array(2500)
   const sends = [
-    ...["a", "b", "a", "b"].map((key) => producer.send(value, { key })),
-    producer.sendAll([value, value, value, value], (_, i) => ({ key: String(i % 2) })),
+    ...["a", "b", "a", "b"].map((key) => producer.send(value, { key: long(key) })),
+    producer.sendAll([value, value, value, value], (_, i) => ({ key: long(String(i % 2)) })),
     producer.flush
   ] as ReadonlyArray<Effect.Effect<unknown, unknown>>
   const hasFailed = yield* Effect.scoped(Effect.gen(function*() {
