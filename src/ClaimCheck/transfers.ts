@@ -13,8 +13,8 @@ import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import * as Stream from "effect/Stream"
+import { asSend, silentMillis, type Target } from "../internal/callersSends.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
-import { asSend, silentMillis, type Target } from "../Producer/forwarding/callersSends.ts"
 import { type Bounds, type Place, Places, type Sign } from "./places.ts"
 
 /** The claim check's `timeout`. A store that is called directly has its own default. */

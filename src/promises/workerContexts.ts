@@ -5,7 +5,7 @@
 import type * as Fiber from "effect/Fiber"
 import { AsyncLocalStorage } from "node:async_hooks"
 import { type AsyncContext, captureAsyncContext } from "../internal/asyncContext.ts"
-import { type Caller, CurrentCaller } from "../Producer/forwarding/callersSends.ts"
+import { type Caller, CurrentCaller } from "../internal/callersSends.ts"
 
 interface Link {
   caller: Caller | undefined

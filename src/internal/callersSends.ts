@@ -7,8 +7,8 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
-import { immediateExit } from "../../internal/effectInternals.ts"
-import { isProducerOutage } from "./outageErrors.ts"
+import { immediateExit } from "./effectInternals.ts"
+import { isProducerOutage } from "./errors/producerOutage.ts"
 
 /** Where a send goes. */
 export interface Target {

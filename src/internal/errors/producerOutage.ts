@@ -1,6 +1,6 @@
 /** Knows the errors of a producer that say nothing against the message that was sent. */
-import { causesOf } from "../../internal/unwrapUnknown.ts"
 import { isPulsarError, type PulsarError, type Reason } from "../../PulsarError.ts"
+import { causesOf } from "../unwrapUnknown.ts"
 
 /** `isRetryable` would be too wide, because an `EncodeError` has it if the application's cause does. */
 const outageReasons: ReadonlySet<Reason["_tag"]> = new Set([
