@@ -65,6 +65,20 @@ describe("topics take turns", () => {
       })
   )
 
+  it.effect.each(types)(
+    "and a throttled key is parted from another topic's key of the same name on %s",
+    (type) =>
+      Effect.gen(function*() {
+        const { consume, send } = yield* tenants(["down", "b"])
+        send("down/k/0", "b/k/0")
+        const consumer = yield* consume({ type })
+        yield* after(100)
+        const run = yield* start(consumer, "runBatches", down, { onFailure: () => ({ retryAfter: 400 }) })
+        yield* after(5000, 25)
+        same(run.done(), ["b/k/0"])
+      })
+  )
+
   it.effect("for receive", () =>
     Effect.gen(function*() {
       assertTurns(valuesOf(yield* receive(yield* queued("shared"), 54)))
