@@ -38,14 +38,19 @@ const suspectOf = ({ history, record }: Facts) => {
   return open.find(({ flaw }) => flaw !== "outlasts" && flaw !== "criesOutage" && flaw !== "down") ?? open[0]
 }
 
+const mostAttemptsOfUnended = 10_000
+
 export const faultsOf = (facts: Facts): ReadonlyArray<Fault> => {
   const { history: { ordering, sends }, record } = facts
+  const ofPlay = record.faults.map((text) => ({ text, send: suspectOf(facts) }))
+  // The other rules would take hours for the attempts of a history that has never ended.
+  if (record.attempts.length > mostAttemptsOfUnended && ofPlay.length > 0) return ofPlay
   const keyed = ordering === "none" ? [] : sends.filter(({ key }) => key !== undefined)
   const lanes = Array.from(Map.groupBy(keyed, ({ key }) => key).values(), (own) => laneOf(facts, own))
   return [
     ...lanes.flatMap((lane) => rulesOfKeys.flatMap((rule) => [...rule(facts, lane)])),
     ...rulesOfTopics.flatMap((rule) => [...rule(facts)]),
-    ...record.faults.map((text) => ({ text, send: suspectOf(facts) })),
+    ...ofPlay,
     ...sends.flatMap((send) => rulesOfMessages.flatMap((rule) => [...rule(facts, send)]))
   ]
 }

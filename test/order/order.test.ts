@@ -12,8 +12,10 @@ const check = async (seed: number) => {
 /** Without withdrawals, or without waiting acknowledgements, several of these fail. */
 for (let seed = 0; seed < 30; seed++) it(`history ${seed}`, () => check(seed))
 
-/** Each of these fails without the mend of a fault that few histories meet. A change of the draw must find such seeds anew. */
+/** Each of these meets a fault that is mended, or a rule of the manual, that few histories meet. A change of the draw must find such seeds anew. */
 const pinned = {
+  339465257: "a spared attempt's acknowledgement arrives after a peer has got its message",
+  339465275: "a topic waits for its retry, while another has every turn",
   339464737: "a second loss meets a half of the group that was spared",
   2012: "in runTransactions, a claim's neighbours wait with it for its store, and use no attempt",
   10159: "the halves of an older group wait for a topic's probe",

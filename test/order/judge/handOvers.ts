@@ -53,11 +53,19 @@ export const goesOn = (facts: Facts, attempt: Attempt, loss: Loss): boolean =>
   attempt.hasAcked === true || (isUncertain(loss) && isSpared(facts, attempt)) ||
   lossesDuring(facts, attempt).some(({ at, cause }) => cause === "seek" && at.tick <= loss.at.tick)
 
+/** When the acknowledgement of an attempt that has met a loss can reach the broker: after its end, and once its worker is back. */
+const ackedAt = (facts: Facts, attempt: Attempt): number => {
+  const { at, part, worker } = lossesDuring(facts, attempt).at(-1)!
+  const back = facts.record.deliveries.find((it) => it.worker === worker && it.part === part && it.at.tick > at.tick)
+  return Math.max(endOf(attempt).millis, back?.at.millis ?? 0)
+}
+
 /** Whether another worker's spared attempt has acknowledged a message which this attempt's worker had got meanwhile. */
-const isAckedBySpared = (facts: Facts, attempt: Attempt, before: Attempt) =>
+export const isAckedBySpared = (facts: Facts, attempt: Attempt, before: Attempt) =>
+  facts.history.type === "keyShared" &&
   attemptsOf(facts, attempt.send).some((it) =>
     it.worker !== attempt.worker && hasSucceeded(it) && isOverBefore(it, before) && isSpared(facts, it) &&
-    (deliveryOf(facts, attempt) ?? { at: attempt.start }).at.millis <= endOf(it).millis + facts.noticeMillis
+    (deliveryOf(facts, attempt) ?? { at: attempt.start }).at.millis <= ackedAt(facts, it) + facts.noticeMillis
   )
 
 /** Whether an attempt may still run when a peer has begun `peers`, an attempt of the same key. */

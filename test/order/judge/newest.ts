@@ -21,13 +21,14 @@ import {
   removalOf,
   shareEntry
 } from "./facts.ts"
-import { goesOn, mayOutlast } from "./handOvers.ts"
+import { goesOn, isAckedBySpared, mayOutlast } from "./handOvers.ts"
 
 /** Whether a success has come after a peer's later call, in one of the ways that the manual admits. */
 const isLateWrite = (facts: Facts, { attempts }: Lane, write: Attempt) =>
   attempts.some((it) =>
     it.worker !== write.worker && it.start.tick < endOf(write).tick &&
-    endOf(it).millis >= write.start.millis - facts.noticeMillis && mayOutlast(facts, write, it)
+    (endOf(it).millis >= write.start.millis - facts.noticeMillis || isAckedBySpared(facts, write, it)) &&
+    mayOutlast(facts, write, it)
   )
 
 /** Whether work has gone on although its message's other attempt, after an ack timeout, has succeeded and interrupted it. */

@@ -1,6 +1,6 @@
 /** Only across a rewind does a key go back to a message that has ended. A repeat that fails holds its key as any other message does. */
 import { endOf, type Facts, type Fault, hasEnded, isGoneBy, isRewound, type Lane, mayBeInterrupted } from "./facts.ts"
-import { isCopy } from "./handOvers.ts"
+import { isAckedBySpared, isCopy } from "./handOvers.ts"
 
 export function* needlessRepeats(facts: Facts, lane: Lane): Iterable<Fault> {
   // A success counts only with its commit, which a handler doesn't see. The output shows it.
@@ -12,7 +12,8 @@ export function* needlessRepeats(facts: Facts, lane: Lane): Iterable<Fault> {
     // A worker that hasn't noticed its loss yet can follow its successor.
     if (attempts.some((it) => isRewound(facts, it, next.start.millis, previous[0].start.millis))) continue
     if (previous[0].isUnstoppable === true && mayBeInterrupted(facts, previous[0])) continue
-    if (previous[0].worker !== next.worker && attempts.some((it) => isCopy(facts, lane, it))) continue
+    const hasCopy = () => attempts.some((it) => isCopy(facts, lane, it)) || isAckedBySpared(facts, next, previous[0])
+    if (previous[0].worker !== next.worker && hasCopy()) continue
 
     const { send, send: { name, place } } = next
     const due = previous.find(({ outcome }) => outcome !== "ok" && outcome !== "dropped")

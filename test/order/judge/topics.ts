@@ -1,6 +1,6 @@
 /** When a loop may leave a topic's messages alone: in its pause, during the trial after that, and at `concurrencyPerTopic`. Pure. */
 import type { Attempt, Moment } from "../record.ts"
-import { callsOf, endOf, type Facts, groupOf } from "./facts.ts"
+import { attemptsOf, callsOf, endOf, type Facts, groupOf } from "./facts.ts"
 
 /** The answer `{ retryAfter, scope: "topic" }` to one attempt. */
 export interface TopicPause {
@@ -50,7 +50,19 @@ export const pausesBefore = (facts: Facts, attempt: Attempt) =>
 export const topicDueAt = (facts: Facts, attempt: Attempt) =>
   Math.max(-Infinity, ...pausesBefore(facts, attempt).map(({ dueAt }) => dueAt))
 
-/** Whether a pause, its trial or `concurrencyPerTopic` may have kept an attempt from starting at an earlier time. */
+/** Without an ordering, a topic begins no fresh message while `concurrency` of its calls pause for the option `retry`. */
+const awaitsRetries = (facts: Facts, attempt: Attempt, millis: number): boolean => {
+  const { concurrency = 1, ordering, retries } = facts.history
+  if (ordering !== "none" || retries === undefined) return false
+  const pausing = callsOfTopic(facts, attempt).filter((call) => {
+    const next = attemptsOf(facts, call.send).find((it) => shareLoop(it, call) && it.start.tick > call.start.tick)
+    return call.outcome !== "ok" && call.pause === undefined && next?.redeliveryCount === call.redeliveryCount &&
+      endOf(call).millis <= millis && millis <= next.start.millis
+  })
+  return pausing.length >= concurrency
+}
+
+/** Whether a pause, its trial, its retries or `concurrencyPerTopic` may have kept an attempt from starting at an earlier time. */
 export const mayBeClosed = (facts: Facts, attempt: Attempt, millis: number): boolean => {
   const { history: { concurrencyPerTopic = Infinity }, record } = facts
   const isOnTrial = pausesBefore(facts, attempt).some(({ from, probe }) =>
@@ -59,5 +71,5 @@ export const mayBeClosed = (facts: Facts, attempt: Attempt, millis: number): boo
   const running = record.attempts.filter((it) =>
     it.worker === attempt.worker && shareTopic(it, attempt) && it.start.millis <= millis && millis <= endOf(it).millis
   )
-  return isOnTrial || callsOf(running).length >= concurrencyPerTopic
+  return isOnTrial || callsOf(running).length >= concurrencyPerTopic || awaitsRetries(facts, attempt, millis)
 }
