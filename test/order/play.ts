@@ -95,6 +95,10 @@ const awaitEnd = Effect.fnUntraced(function*(
     } else if (millis - calmAt > (longestMinutes / 2) * 60_000) record.faults.push("endless: the handlers go on and on")
     else yield* Effect.sleep(Math.max(250, (millis - calmAt) / 10))
   }
+  // `owed` leaves out what may be a dead letter by now. It may also be waiting for its next attempt, so wait for the longest pause.
+  const quietMillis = history.pauses === "default" ? 61_000 : 4000
+  const mayComeAgain = () => unended(history, record).length > 0 && now().millis - application.activeAt() < quietMillis
+  while (!history.durable && record.faults.length === 0 && mayComeAgain()) yield* Effect.sleep(1000)
   // Without acknowledgements, nothing shows that no repeat is on its way.
   if (history.loop === "receive") yield* Effect.sleep(5000)
   // Nor does the backlog show a removed message that a consumer still tries.

@@ -1,6 +1,6 @@
 /** How long a worker has run no handler although it had work. */
 import type { Attempt } from "../record.ts"
-import { endOf, type Facts } from "./facts.ts"
+import { endOf, type Facts, lossesOf } from "./facts.ts"
 import { topicDueAt } from "./topics.ts"
 
 /** The limit that the comment of `PauseAction` gives. */
@@ -22,16 +22,22 @@ const longestIdleMillis = ({ record }: Facts, { start, worker }: Attempt, from: 
 
 /**
  * From when on no outage has kept an attempt waiting. Any success lets the fresh messages go on, and that of a paused one the other paused
- * ones. It does so only in its own loop.
+ * ones. It does so only in its own loop. A message that its worker has lost since its pause is a fresh one again.
  */
-export const outageEndBefore = ({ history, record }: Facts, { send, start, worker }: Attempt): number => {
+export const outageEndBefore = (facts: Facts, { send, start, worker }: Attempt): number => {
+  const { history, record } = facts
   const earlier = record.attempts.filter((it) => it.worker === worker && it.start.tick < start.tick)
   const failures = earlier.filter(({ pause }) => pause === "outage")
   if (failures.length === 0) return -Infinity
   const lastTick = Math.max(...failures.map((it) => endOf(it).tick))
   const paused = new Set(failures.map(({ send }) => send))
+  const hasPaused = (attempt: Attempt) => {
+    const last = failures.findLast((it) => it.send === attempt.send)
+    return last !== undefined &&
+      !lossesOf(facts, attempt).some(({ at }) => last.start.tick < at.tick && at.tick < attempt.start.tick)
+  }
   const success = earlier.find((it) =>
-    it.outcome === "ok" && it.start.tick > lastTick && (paused.has(it.send) || !paused.has(send))
+    it.outcome === "ok" && it.start.tick > lastTick && (hasPaused(it) || !paused.has(send))
   )
   return history.loops === 1 && success !== undefined ? endOf(success).millis : Infinity
 }

@@ -65,9 +65,12 @@ const awaitsRetries = (facts: Facts, attempt: Attempt, millis: number): boolean 
 /** Whether a pause, its trial, its retries or `concurrencyPerTopic` may have kept an attempt from starting at an earlier time. */
 export const mayBeClosed = (facts: Facts, attempt: Attempt, millis: number): boolean => {
   const { history: { concurrencyPerTopic = Infinity }, record } = facts
-  const isOnTrial = pausesBefore(facts, attempt).some(({ from, probe }) =>
-    from.millis <= millis && (probe === undefined || millis <= endOf(probe).millis)
-  )
+  // A probe that the option `retry` repeats has no answer yet, so the trial goes on.
+  const isAnswer = ({ outcome, pause }: Attempt) => outcome !== "paused" || pause !== undefined
+  const isOnTrial = pausesBefore(facts, attempt).some(({ from, probe }) => {
+    const last = probe && callsOfTopic(facts, probe).find((it) => it.start.tick >= probe.start.tick && isAnswer(it))
+    return from.millis <= millis && (last === undefined || millis <= endOf(last).millis)
+  })
   const running = record.attempts.filter((it) =>
     it.worker === attempt.worker && shareTopic(it, attempt) && it.start.millis <= millis && millis <= endOf(it).millis
   )
