@@ -57,7 +57,9 @@ export function* earlyLetters(facts: Facts, send: Send): Iterable<Fault> {
   // ordering the broker counts, for a whole batch.
   const used = attempts.filter((it) => it.outcome !== "ok" && it.outcome !== "paused" && !startsOver(it)).length +
     undecodedOf(facts, send)
-  const seesAll = loop !== "runTransactions" && history.ordering !== "none"
+  // A message without a key has no order, so `redeliverUnacknowledged` uses one of its attempts beside a failure.
+  const isCountedTwice = send.key === undefined && attempts.some((it) => meetsRedeliver(facts, it))
+  const seesAll = loop !== "runTransactions" && history.ordering !== "none" && !isCountedTwice
   // The dead letter breaks off the call that has met the ack timeout, which is a failure all the same.
   const hasTimedOut = send.flaw === "overruns" && history.timeLimit === "ackTimeout" &&
     attempts.some((own) =>
