@@ -2,7 +2,7 @@
  * Programs in which a message could be lost or changed without an error, on the TestBroker and on a real Pulsar.
  */
 import { assert, describe } from "@effect/vitest"
-import { Clock, Deferred, Effect, Fiber, Result, Schedule, Stream } from "effect"
+import { Deferred, Effect, Fiber, Result, Schedule, Stream } from "effect"
 import {
   ClaimCheck,
   ClaimCheckStore,
@@ -320,15 +320,15 @@ export const settling = (name: string, getBroker: () => Broker) =>
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 500 })
         yield* (yield* Producer.make({ topic })).sendAll(numbered(500))
         const rows: Array<string> = []
-        const sizes = new Set<number>()
-        const until = (yield* Clock.currentTimeMillis) + 5000
+        const failed: Array<number> = []
+        const isOver = () => failed.filter((size) => size === 1).length >= 10
         yield* Effect.forkScoped(consumer.runBatches(Effect.fnUntraced(function*(messages) {
-          sizes.add(messages.length)
-          if ((yield* Clock.currentTimeMillis) < until) return yield* Effect.fail({ isRetryable: true })
-          return rows.push(...valuesOf(messages))
+          if (isOver()) return rows.push(...valuesOf(messages))
+          failed.push(messages.length)
+          return yield* Effect.fail({ isRetryable: true })
         })))
         yield* allAcked(broker, topic.name)
-        assert.deepStrictEqual([...sizes], [100, 1])
+        assert.deepStrictEqual([...new Set(failed)], [100, 1])
         assert.sameMembers(rows, numbered(500))
       }))
   })
