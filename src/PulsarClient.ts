@@ -276,6 +276,11 @@ export interface PulsarClient {
    * | readers, and consumers with `durable: false` | resume by publish time, and repeat some messages |
    * | table views | reread the topic, and may show older values meanwhile |
    * | transactions | are aborted first, and running commits get up to 2 seconds. If the abort doesn't reach the old cluster, readers on that cluster wait until the transaction expires. `runTransactions` goes on |
+   *
+   * A reader, or a consumer with `durable: false`, resumes 10 seconds before its oldest unfinished message. If a
+   * chunked message was being sent at that time, it resumes before the first chunk, unless the upload's latest chunk
+   * was over a minute old. A reader begins at the earliest message instead if it started at a message id and has read
+   * nothing, or if it started at `"earliest"` with `readCompacted`.
    */
   readonly switchTo: (cluster: Clusters.Cluster) => Effect.Effect<void, PulsarError.PulsarError>
   /** The combined connection state of all producers and consumers of this client. It is `Idle` while there are none. */

@@ -339,6 +339,24 @@ export class QueueFullError extends Schema.TaggedError<QueueFullError>(`${id}/Qu
  * A producer only gets a warning if its schema is one of the topic's versions, or if those versions disagree on the
  * difference.
  *
+ * **A codec that can't write.** A producer also fails with this reason if its schema alone shows that a value would not
+ * arrive as it was sent. Such a codec still reads.
+ *
+ * | refused at a producer's start | what to do |
+ * | --- | --- |
+ * | an Avro field that is optional and also accepts `null`, as with `NullishOr` or an optional `Option`, unless the definition has a default other than `null` | make it optional or nullable, and not both |
+ * | an optional field whose definition has neither null nor a default, such as Java's `boolean` | make it required, or change the definition |
+ * | a member that the definition can't hold: a `null`, a `None`, a symbol that the enum lacks, or `undefined` in an Avro list | remove the member, or widen the definition |
+ * | a schema that lacks a field which the definition requires | add the field |
+ * | a named struct that matches no record of an Avro union | give it the record's name as `_tag` |
+ * | in JSON, a class whose fields an earlier member of its union has too | give each member a tag |
+ * | in a Standard Schema, a default that is a function and comes after a transform or a preprocessor | make it a constant, or move it in front. To upgrade old messages, write `z.union([Current, z.preprocess(upgrade, Current)])` |
+ * | in a Standard Schema, a required part that accepts no JSON, such as `z.date()` | accept its JSON form, as `z.coerce.date()` does |
+ * | a JSON schema that doesn't fit its `definition`, or has an `avro` annotation before its last check | correct the definition, or move the annotation |
+ *
+ * An outbox has no such start. It refuses a send that has the absent field or the member, and its relay passes on the
+ * stored rows.
+ *
  * @category errors
  */
 export class IncompatibleSchemaError
@@ -453,6 +471,18 @@ const isRetryableCause = (cause: unknown): boolean =>
 
 /**
  * A value could not be encoded. Nothing was sent.
+ *
+ * Beside a value that doesn't fit their schema, the codecs of this package refuse one that would not arrive as it was
+ * sent:
+ *
+ * | refused at a send | what to do |
+ * | --- | --- |
+ * | an object that fits two classes, or two Avro records, unless one of two structs only adds optional fields | give each a tag, or use `Codec.asBranch` |
+ * | in JSON, a `Date`, a `Map`, `NaN`, an instance or `undefined` inside `Schema.Any` or `Schema.Unknown`. `Any` leaves out an `undefined` field instead | declare that field |
+ * | a value that another member of its union would read as another kind | put each member into a struct with a tag |
+ * | a number that doesn't fit an `int` or `long`; an `Int` that Avro's `float` would round | widen the definition |
+ * | JSON of a Standard Schema that lacks a number or boolean which its definition requires | send the field. The schema may spell it as Java's JSON can, such as `total_cents` for `totalCents` or `active` for `isActive` |
+ * | an unknown key that is one typo away from an absent field, with plain Avro or protobufjs. A leading `_`, `$` or `@` is no typo | correct it. Other unknown keys are left out, with a warning |
  *
  * @category errors
  */

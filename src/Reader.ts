@@ -65,6 +65,11 @@ export interface Options<A> {
    *
    * If a chunked message begins before the start id and ends after it, the reader goes back for its earlier chunks.
    * With `readCompacted`, a time before the stored messages reads the compacted topic from its beginning.
+   *
+   * The broker's search for a time can land too late during a long upload, so the client checks it through a temporary
+   * subscription. If that fails, or takes more than a sixth of `operationTimeout`, a reader or non-durable consumer
+   * reads from the earliest message, and leaves out those before the time. A seek on a durable subscription fails
+   * instead, and so does the call on a scalable topic, after half of `operationTimeout`.
    */
   readonly start: Destination | Checkpoint
   /**
@@ -129,6 +134,9 @@ export interface Options<A> {
    * It also warns if the broker has deleted the message at its start id, or the last one that it got before an outage,
    * even if it has missed nothing. After an outage it can warn for a partition that has had no message, because the
    * broker deletes an empty ledger whatever the retention.
+   *
+   * If a TTL moves a slow reader's cursor forward, the reader goes back for the messages that are still stored. With
+   * transactions it notices that move only while it has unread messages queued.
    */
   readonly onMissed?: "fail" | "skip" | undefined
   /**

@@ -72,6 +72,8 @@ export type Change<A> = TableChange<A>
  * So a deleted key can stay in the view. That happens if the broker removed its tombstone before the view read it, or if the topic
  * was deleted and created again before the view resubscribed.
  *
+ * A compaction that ends during the first read can hide a tombstone until the next reread.
+ *
  * @category models
  */
 export interface TableView<out A> {

@@ -85,6 +85,13 @@ const rules = O.struct<Options>()({ timeout: timeoutRule, scalable: O.flag })
  *
  * A send that is refused doesn't abort the transaction, if you handle its error.
  *
+ * An abort after a lost connection waits, because an acknowledgement that arrives after it would make the broker
+ * withhold that message for good. Where the subscription keeps an order, the consumer gets no further message from that
+ * partition until the transaction has ended.
+ *
+ * If an operator aborts a transaction just as the answer to its commit is lost, the client can wrongly report it as
+ * committed, and runs its `afterCommit`. The transaction's input then comes again.
+ *
  * @example Move one message
  * ```ts
  * import { Effect } from "effect"

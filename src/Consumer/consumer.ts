@@ -200,6 +200,10 @@ export interface Consumer<out A> {
    * Batched input is cheaper, because each entry needs an acknowledgement of its own in a transaction. The client can't
    * combine them: after a conflict or an unload, the broker would lose track of the other entries in a combined one.
    *
+   * On Exclusive and Failover, the loop notices the messages that a crashed process's open transaction withholds. It
+   * waits for them, at most for the time to live of its own transactions. It can't notice a transaction that holds only
+   * a part of one batch, with `batchIndexAck`.
+   *
    * @example Consume and produce exactly once
    * ```ts
    * import type { Consumer, Producer } from "effect-pulsar"
@@ -230,6 +234,9 @@ export interface Consumer<out A> {
    * To acknowledge an id later than all that it knows, the consumer first asks the broker whether that id lies beyond
    * the topic's end. A commit and a close wait for that check too. Await such a call before `flushAcks` or
    * `redeliverUnacknowledged`.
+   *
+   * That check takes up to 2 seconds. Without an answer the consumer warns with `position_unconfirmed`. A cumulative
+   * acknowledgement may then be dropped, and an id of another topic can acknowledge new messages unseen.
    */
   readonly ack: (
     message: Envelope | MessageId.MessageId | TopicMessageId
@@ -260,6 +267,9 @@ export interface Consumer<out A> {
    *
    * The first `nack` in a batch sets the time for the whole batch. With `durable: false` only the nacked messages are
    * redelivered.
+   *
+   * On Failover, a redelivery pauses the partition for the broker's `activeConsumerFailoverDelayTimeMillis`, by default
+   * a second. With that setting at 0, a waiting consumer gets some messages at each redelivery.
    */
   readonly nack: (
     message: Envelope | MessageId.MessageId | TopicMessageId
@@ -312,6 +322,10 @@ export interface Consumer<out A> {
    *
    * Another consumer may get the messages, so an ordered `run` or `runBatches` starts over, and interrupts its handlers. That uses
    * none of their attempts.
+   *
+   * On Shared and Key_Shared, messages in flight arrive twice. On Key_Shared, new messages can overtake them, unless an
+   * ordered loop runs, for which the consumer resubscribes instead. With `durable: false`, acknowledged messages after
+   * the first unacknowledged one are redelivered too.
    */
   readonly redeliverUnacknowledged: Effect.Effect<void, PulsarError.PulsarError>
   /**
@@ -351,6 +365,11 @@ export interface Consumer<out A> {
    *
    * After a seek into a batch, this consumer drops the batch's earlier messages. Other Shared consumers get them,
    * unless the broker has `acknowledgmentAtBatchIndexLevelEnabled` and no open transaction hides the batch.
+   *
+   * **A reset by an operator or another consumer.** An `ack` of a message from before it still counts, and one that the
+   * broker had not yet confirmed may count. An `ackCumulative` of such a message does nothing. A consumer that is
+   * disconnected during a reset notices it only if the subscription has moved back before the oldest message of its
+   * backlog. Otherwise it repeats its unconfirmed acknowledgements, and their messages don't come again.
    *
    * @example Replay the last hour
    * ```ts

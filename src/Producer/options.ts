@@ -102,6 +102,9 @@ export interface BatchOptions {
   /**
    * Keeps a batch open for each key, which makes larger batches where a few keys take turns. The limits on messages and
    * bytes then apply to all open batches together, and messages with different keys may be reordered. Default `false`.
+   *
+   * A crash between two such batches can leave lower sequence ids unsent, which the broker later takes for duplicates.
+   * So this option refuses your own ids.
    */
   readonly byKey?: boolean | undefined
   /**
@@ -417,6 +420,9 @@ export interface SendOptions {
  *
  * Your server can still answer after a failed send. With promises, the rest of a request or of a form's file is
  * discarded, and any other Node stream is destroyed.
+ *
+ * If you have read a part of any other stream, as with `read(4)` or between your own calls of `pause` and `resume`, a
+ * send without `length` sends only the rest. Put the bytes back with `unshift`.
  *
  * @category models
  */

@@ -224,6 +224,8 @@ export interface TestBroker extends Verbs {
   /**
    * The commands that the broker has received, oldest first. Only the newest `logLimit` commands are kept. Neither this list nor a
    * script sees the empty ACK with which an idle consumer asks for the topic's end.
+   *
+   * The commands hold the credentials that the broker has received, so that a test can check them.
    */
   readonly commands: ReadonlyArray<ReceivedCommand>
   /** Clears `commands` and `violations`. */
