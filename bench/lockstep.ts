@@ -5,7 +5,8 @@
  *                            [--warmup 50000] [--rounds 25] [--turn 2000] [--burst 100] [--core 1] CHECKOUT...
  *
  * Each checkout needs `npm run bench:build`. The first one is the reference. Name it twice, to see the noise. `--driver`, `--mode`,
- * `--format` and `--file` choose the work, as `drivers/serviceWork.ts` describes.
+ * `--format` and `--file` choose the work, as `drivers/serviceWork.ts` describes. Consumers get the entries that the first
+ * checkout's producer writes for the same work.
  *
  * This program is the broker of all clients. They share one core with it and take short turns, so a machine whose speed varies slows
  * them alike. It has the idle priority, so it writes the next burst only when the client sleeps, and the size of a read doesn't depend
@@ -15,7 +16,7 @@ import { execFileSync } from "node:child_process"
 import { resolve } from "node:path"
 import { parseArgs } from "node:util"
 import { MeasuredProcess } from "./lockstep/measuredProcess.ts"
-import { PacedBroker } from "./lockstep/pacedBroker.ts"
+import { emptyTopic, PacedBroker, type Stored } from "./lockstep/pacedBroker.ts"
 
 const text = (fallback: string) => ({ type: "string", default: fallback } as const)
 const { positionals: [side, ...checkouts], values } = parseArgs({
@@ -37,14 +38,26 @@ if ((side !== "produce" && side !== "consume") || checkouts.length === 0) {
 }
 const [warmup, rounds, turn, burst] = [values.warmup, values.rounds, values.turn, values.burst].map(Number)
 
-const clients = await Promise.all(checkouts.map(async (checkout) => {
-  const broker = await PacedBroker.start()
+const start = async (checkout: string, side: "produce" | "consume", stored: Stored | undefined) => {
+  const broker = await PacedBroker.start(stored)
   const driver = resolve(checkout, `.cache/bench/drivers/${values.driver}.js`)
-  // The count is never reached, so the driver works until this program ends.
-  const work = [broker.url, "orders", values.mode ?? `${side}-by-key`, values.format, "1000000000", values.file]
+  const mode = values.mode?.replace(/^consume/, side) ?? `${side}-by-key`
+  // The count is never reached, so the driver works until it is ended.
+  const work = [broker.url, "orders", mode, values.format, "1000000000", values.file]
   const child = new MeasuredProcess(values.core, [driver, ...work])
-  return { checkout, child, takeTurn: () => broker.work(side, turn, burst) }
-}))
+  return { checkout, child, takeTurn: (count = turn) => broker.work(side, count, burst) }
+}
+
+const filledTopic = async (): Promise<Stored> => {
+  const stored = emptyTopic()
+  const { child, takeTurn } = await start(checkouts[0], "produce", stored)
+  await takeTurn(5 * turn)
+  child.stop()
+  return stored
+}
+
+const stored = side === "consume" ? await filledTopic() : undefined
+const clients = await Promise.all(checkouts.map((checkout) => start(checkout, side, stored)))
 
 await Promise.all(clients.map(({ takeTurn }) => takeTurn()))
 execFileSync("taskset", ["--all-tasks", "--pid", "--cpu-list", values.core, String(process.pid)])

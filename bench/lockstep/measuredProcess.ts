@@ -24,6 +24,11 @@ export class MeasuredProcess {
     process.on("exit", () => this.child.kill())
   }
 
+  /** Ends the process, and lets this one go on. */
+  stop(): void {
+    this.child.removeAllListeners("exit").kill()
+  }
+
   get cpuNanos(): number {
     return Number.parseInt(readFileSync(`/proc/${this.child.pid}/schedstat`, "latin1"))
   }

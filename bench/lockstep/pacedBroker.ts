@@ -1,13 +1,28 @@
-/** A broker for one client and a topic of 8 partitions. It stores nothing, and delivers or confirms messages only during `work`. */
+/** A broker for one client and a topic of 8 partitions. It delivers or confirms messages only during `work`. */
+import * as Result from "effect/Result"
 import { once } from "node:events"
 import { type AddressInfo, createServer, type Socket } from "node:net"
 import { setImmediate as nextTurn } from "node:timers/promises"
 import * as Frame from "../../src/Protocol/frame.ts"
 import { FrameSplitter } from "../../src/Protocol/frameSplitter.ts"
-import type { BaseCommand, BaseCommandInput, CommandSend, SchemaInput } from "../../src/Protocol/PulsarApiGenerated.js"
-import { entries, partitions, schemaVersion } from "./storedOrders.ts"
+import type { BaseCommandInput, CommandSend, SchemaInput } from "../../src/Protocol/PulsarApiGenerated.js"
 
 const { CommandType: Type } = Frame
+const partitions = 8
+const schemaVersion = new Uint8Array(8)
+
+interface StoredEntry {
+  readonly metadata: Uint8Array
+  readonly payload: Uint8Array
+  readonly messages: number
+}
+
+/** The entries of each partition. */
+export type Stored = ReadonlyArray<Array<StoredEntry>>
+
+export const emptyTopic = (): Stored => Array.from({ length: partitions }, () => [])
+
+const partitionOf = (topic: string) => Number(/\d+$/.exec(topic)?.[0])
 
 interface Subscriber {
   readonly consumerId: number
@@ -19,6 +34,8 @@ interface Subscriber {
 
 export class PacedBroker {
   url = ""
+  private stored: Stored | undefined
+  private readonly partitionOfProducer = new Map<number, number>()
   private readonly subscribers: Array<Subscriber> = []
   private bursts = 0
   private readonly unconfirmed: Array<{ readonly send: CommandSend; readonly socket: Socket }> = []
@@ -26,8 +43,10 @@ export class PacedBroker {
   private schema: SchemaInput | undefined
   private wake = () => {}
 
-  static async start(): Promise<PacedBroker> {
+  /** A producer adds to `stored`, and a consumer gets its entries again and again. Without it, the broker keeps nothing. */
+  static async start(stored?: Stored): Promise<PacedBroker> {
     const broker = new PacedBroker()
+    broker.stored = stored
     const server = createServer({ noDelay: true }, (socket) => broker.serve(socket))
     await once(server.listen(0, "127.0.0.1"), "listening")
     broker.url = `pulsar://127.0.0.1:${(server.address() as AddressInfo).port}`
@@ -50,14 +69,14 @@ export class PacedBroker {
       splitter.push(chunk, (bytes) => {
         const frame = Frame.decodeFrame(bytes)
         if (frame._tag === "Failure") throw frame.failure
-        const answer = this.answer(frame.success.command, socket)
+        const answer = this.answer(frame.success, socket)
         if (answer !== undefined) socket.write(Frame.encodeCommand(answer))
       })
       this.wake()
     })
   }
 
-  private answer(command: BaseCommand, socket: Socket): BaseCommandInput | undefined {
+  private answer({ body, command }: Frame.Frame, socket: Socket): BaseCommandInput | undefined {
     switch (command.type) {
       case Type.CONNECT:
         return { type: Type.CONNECTED, connected: { serverVersion: "Pulsar Server4.0.8", protocolVersion: 21 } }
@@ -78,18 +97,17 @@ export class PacedBroker {
         return { type: Type.LOOKUP_RESPONSE, lookupTopicResponse }
       }
       case Type.PRODUCER: {
-        const producerSuccess = {
-          requestId: command.producer!.requestId,
-          producerName: "standalone-0-17",
-          schemaVersion
-        }
+        const { producerId, requestId, topic } = command.producer!
+        this.partitionOfProducer.set(Number(producerId), partitionOf(topic))
+        const producerSuccess = { requestId, producerName: "standalone-0-17", schemaVersion }
         return { type: Type.PRODUCER_SUCCESS, producerSuccess }
       }
       case Type.SEND:
+        this.store(command.send!, body!)
         return void this.unconfirmed.push({ send: command.send!, socket })
       case Type.SUBSCRIBE: {
         const { consumerId, requestId, schema, topic } = command.subscribe!
-        const partition = Number(/\d+$/.exec(topic)![0])
+        const partition = partitionOf(topic)
         this.schema = schema ?? this.schema
         this.subscribers.push({ consumerId: Number(consumerId), partition, socket, permits: 0, nextEntry: 0 })
         return { type: Type.SUCCESS, success: { requestId } }
@@ -118,21 +136,33 @@ export class PacedBroker {
     }
   }
 
-  /** Writes up to `most` messages of one partition, and returns their number. */
+  private store({ numMessages, producerId }: CommandSend, body: Uint8Array): void {
+    if (this.stored === undefined) return
+    const { metadata, payload } = Result.getOrThrow(Frame.decodeEntry(Uint8Array.from(body)))
+    const entry = { metadata: Frame.encodeMetadata(metadata), payload, messages: numMessages }
+    this.stored[this.partitionOfProducer.get(Number(producerId))!].push(entry)
+  }
+
+  /** Writes about `most` messages of one partition, and returns their number. */
   private deliver(most: number): number {
-    if (!this.subscribers.some(({ permits }) => permits > 0)) return 0
+    const mayGet = ({ partition, permits }: Subscriber) => permits > 0 && this.stored![partition].length > 0
+    if (!this.subscribers.some(mayGet)) return 0
     const subscriber = this.subscribers[this.bursts++ % this.subscribers.length]
-    if (subscriber.permits === 0) return this.deliver(most)
+    if (!mayGet(subscriber)) return this.deliver(most)
     const { consumerId, partition, socket } = subscriber
-    const frames = Array.from({ length: Math.min(most, subscriber.permits) }, () => {
+    const entries = this.stored![partition]
+    const frames: Array<Frame.EntryFrame> = []
+    let count = 0
+    while (count < Math.min(most, subscriber.permits)) {
       const entryId = subscriber.nextEntry++
-      const { metadata, payload } = entries[partition][entryId % entries[partition].length]
+      const { messages, metadata, payload } = entries[entryId % entries.length]
       const message = { consumerId, messageId: { ledgerId: 1234 + partition, entryId, partition } }
-      return Frame.encodeEntry({ type: Type.MESSAGE, message }, metadata, payload)
-    })
-    subscriber.permits -= frames.length
+      frames.push(Frame.encodeEntry({ type: Type.MESSAGE, message }, metadata, payload))
+      count += messages
+    }
+    subscriber.permits -= count
     socket.write(Buffer.concat(frames.flatMap(({ head, payload }) => [head, payload])))
-    return frames.length
+    return count
   }
 
   /** Writes the receipts of about `most` messages, and returns their number. */
