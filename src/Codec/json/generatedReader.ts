@@ -36,9 +36,11 @@ const powersOfTen = Array.from({ length: exactDigits + 1 }, (_, i) => Number(`1e
 class JsonInput {
   at = 0
   private readonly bytes: Uint8Array
+  private readonly isVerbatim: boolean
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, isVerbatim: boolean) {
     this.bytes = bytes
+    this.isVerbatim = isVerbatim
   }
 
   takeByte(byte: number): boolean {
@@ -63,6 +65,7 @@ class JsonInput {
   /** Reads a key with its colon, and returns its index in `keys`, or -1. The search begins at the likely index. */
   key(keys: ReadonlyArray<Uint8Array>, likely: number): number {
     for (let i = likely; i < keys.length; i++) if (this.take(keys[i])) return i
+    if (this.isVerbatim) return -1
     for (let i = 0; i < likely; i++) if (this.take(keys[i])) return i
     return -1
   }
@@ -83,7 +86,7 @@ class JsonInput {
       }
       if (byte < 0x20 || byte > 0x7e || byte === backslash) break
     }
-    return JSON.parse(this.textUpTo(this.endOfString(at)))
+    return this.isVerbatim ? gaveUp : JSON.parse(this.textUpTo(this.endOfString(at)))
   }
 
   number(): unknown {
@@ -114,6 +117,7 @@ class JsonInput {
 
   /** Reads any JSON value. */
   json(): unknown {
+    if (this.isVerbatim) return gaveUp
     const { bytes } = this
     if (bytes[this.at] === quote) return this.string()
     let end = this.at
@@ -142,9 +146,14 @@ class JsonInput {
   }
 }
 
-keepShape(new JsonInput(new Uint8Array(0)))
+keepShape(new JsonInput(new Uint8Array(0), false))
 
-export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> | undefined => {
+/**
+ * A `"verbatim"` reader gives just what `JSON.parse` gives, and is used only for its speed. So it also gives up at keys in another order
+ * than the schema's, and at whatever needs `JSON.parse` or Effect's parser.
+ */
+export const generateJsonReader = (root: Shape, mode?: "verbatim"): Generated<Uint8Array, unknown> | undefined => {
+  const isVerbatim = mode === "verbatim"
   if (root.kind === "delegated") return undefined
   const source = new Source()
 
@@ -227,7 +236,7 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
 
   const run = source.evaluate<(input: JsonInput) => unknown>(`(input) => ${read(root)}`)
   return (bytes) => {
-    const input = new JsonInput(bytes)
+    const input = new JsonInput(bytes, isVerbatim)
     const value = run(input)
     return input.at === bytes.length ? value : gaveUp
   }

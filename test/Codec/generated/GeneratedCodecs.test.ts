@@ -12,68 +12,11 @@ import { onceUsedOften } from "../../../src/Codec/generated/onceUsedOften.ts"
 import { gaveUp } from "../../../src/Codec/generated/source.ts"
 import { Budget } from "../../../src/Codec/memory/decodeLimit.ts"
 import { pooledFormOf } from "../../../src/Codec/memory/pooledEncoding.ts"
+import { rewritten, withOneByteChanged } from "../alteredMessages.ts"
 import { damaged } from "../damaged.ts"
 import { type AnySchema, makeSampler, type Sampled } from "../everySchema.ts"
 import { recordOf } from "../golden.ts"
-import { pick, type Random, seeded, shuffled } from "../randomDefinitions.ts"
-
-const texts = [
-  ...[
-    "-0",
-    "0.0",
-    "01",
-    "1.",
-    ".5",
-    "-",
-    "1.5.2",
-    "1e3",
-    "1.0E10",
-    "1e999",
-    "0.1",
-    "12",
-    "123456789012345.6",
-    "0.30000000000000004"
-  ],
-  ...[
-    "9007199254740993",
-    "1.000000000",
-    "null",
-    "true",
-    "nullx",
-    "[]",
-    "{}",
-    " 1",
-    `"NaN"`,
-    `"\\u0061"`,
-    `"\\\\"`,
-    `"\\"`
-  ],
-  ...[`"é"`, `"\t"`, `"\x7f"`, `"${"long ".repeat(9)}\\""`, `1,"a":1`, `1,"extra":1`, "1,", ""]
-]
-
-/** JSON as other programs write it, or with a mistake: another order of keys, white space, or another value. */
-const rewritten = (bytes: Uint8Array, random: Random): Uint8Array => {
-  const text = Buffer.from(bytes).toString()
-  const values = [...text.matchAll(/(?<=[:[,])("[^"]*"(?!:)|[\w.+-]+)/g)]
-  const value = pick(random, values) ?? Object.assign([text], { index: 0 })
-  const reversed = (_: string, it: any) =>
-    it?.constructor === Object ? Object.fromEntries(Object.entries(it).toReversed()) : it
-  return Buffer.from(
-    [
-      () => JSON.stringify(JSON.parse(text), reversed, random(2)),
-      () => JSON.stringify(damaged(JSON.parse(text), random)) ?? "",
-      () => text.slice(0, value.index) + pick(random, texts) + text.slice(value.index + value[0].length)
-    ][Math.min(2, random(5))]()
-  )
-}
-
-const withOneByteChanged = (bytes: Uint8Array, random: Random): Uint8Array => {
-  if (bytes.length === 0) return Uint8Array.of(0)
-  const at = random(bytes.length)
-  return random(4) === 0
-    ? bytes.subarray(0, at)
-    : Buffer.from(bytes).fill(random(random(2) === 0 ? 256 : 8), at, at + 1)
-}
+import { type Random, seeded, shuffled } from "../randomDefinitions.ts"
 
 /** The result in words, which show classes, the order of keys and -0, and the warnings. */
 const outcomeOf = (effect: Effect.Effect<unknown, { readonly message: string }>) => {
@@ -392,5 +335,11 @@ describe("generated code that mostly gives up", () => {
     assert.strictEqual(often(0), 0)
     for (let i = 0; i < 10_000; i++) often(1)
     assert.strictEqual(often(0), gaveUp)
+  })
+
+  it.each([[3, gaveUp], [4, 0]])("needs as many successes for a failure as it names: %i of 4", (successes, result) => {
+    const often = onceUsedOften<number, number>(new Doubts("Codec.json"), () => (it) => it === 0 ? it : gaveUp, 4)
+    for (let i = 0; i < 20_000; i++) often(Number(i % (successes + 1) === 0))
+    assert.strictEqual(often(0), result)
   })
 })
