@@ -9,7 +9,7 @@ import { javaPeer } from "../interop/peers.ts"
 import { ofPulsar } from "./broker.ts"
 import { allAcked, receiveN } from "./support.ts"
 
-describe.skipIf(missing)("Java 4.2.4 as the next consumer", () => {
+describe.skipIf(missing)("Java 5.0.2 as the next consumer", () => {
   it.live("after a close inside a batch, Java gets its rest and finishes it", () =>
     withClient(Effect.gen(function*() {
       const broker = ofPulsar(serviceUrl, adminUrl)

@@ -1,5 +1,5 @@
 /**
- * What becomes of chunked messages between this client and the Java client 4.2.4, both ways: asking for one again, ones
+ * What becomes of chunked messages between this client and the Java client 5.0.2, both ways: asking for one again, ones
  * that never become whole, acknowledging and seeking by each other's ids.
  */
 import { assert, describe, it } from "@effect/vitest"
@@ -59,7 +59,7 @@ const hashes = (lines: ReadonlyArray<{ readonly sha256: string }>) => lines.map(
 
 const hashesOf = (messages: ReadonlyArray<{ readonly value: Uint8Array }>) => messages.map(({ value }) => sha256(value))
 
-describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
+describe.skipIf(missing)("chunked messages between us and Java 5.0.2", () => {
   test(
     "Java nacks our chunked message, gets it whole with a count, and leaves no backlog",
     Effect.gen(function*() {

@@ -1,5 +1,5 @@
 /**
- * End-to-end encryption between this client and the Java client 4.2.4, both ways: RSA and EC keys, two recipients,
+ * End-to-end encryption between this client and the Java client 5.0.2, both ways: RSA and EC keys, two recipients,
  * compression, batches and chunks.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
@@ -92,7 +92,7 @@ const cases: ReadonlyArray<Case> = [
 const entriesOf = (message: { readonly encryption: Encryption.EncryptionContext | undefined }) =>
   message.encryption!.parts.map(({ keys }) => keys.map(({ name }) => name))
 
-describe.skipIf(missing)("encryption between us and Java 4.2.4", () => {
+describe.skipIf(missing)("encryption between us and Java 5.0.2", () => {
   for (const { count, names, ours, size, theirs, title } of cases) {
     test(
       `we encrypt, Java decrypts: ${title}`,

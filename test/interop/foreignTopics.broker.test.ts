@@ -143,7 +143,7 @@ describe.skipIf(missing)("a topic of a Java service", () => {
 
   const full = "id=9007199254740993 amount=12345678901234567.89 at=2023-11-14T22:13:20.123Z day=2024-02-29 " +
     "local=2024-02-29T10:15:30.500 time=10:15 ref=123e4567-e89b-12d3-a456-426614174000 color=RED note=ü tries=1"
-  const payments = [full, "id=-1", "id=0 amount=-0.5 at=1969-12-31T23:59:58.250Z"]
+  const payments = [full, "id=-1", "id=0 amount=-0.5 at=1969-12-31T23:59:58Z"]
   const nothing = {
     amount: null,
     at: null,
@@ -169,7 +169,7 @@ describe.skipIf(missing)("a topic of a Java service", () => {
       tries: 1
     },
     { ...nothing, id: -1n },
-    { ...nothing, id: 0n, amount: BigDecimal.make(-5n, 1), at: new Date(-1750) }
+    { ...nothing, id: 0n, amount: BigDecimal.make(-5n, 1), at: new Date(-2000) }
   ]
   const Payment = Schema.Struct({
     id: Schema.BigInt,
@@ -223,6 +223,25 @@ describe.skipIf(missing)("a topic of a Java service", () => {
           ),
           { compatibility: "BACKWARD", autoUpdate: false }
         )
+      }
+    })
+  )
+
+  // For this time, this client and Java 4.2.4 write -2.25, and Java 5.0.2 writes -1.75. The JSON doesn't say which of them wrote it.
+  test(
+    "a time before 1970 with a fraction of a second keeps its value in Avro, and each side misreads the other's in JSON",
+    Effect.fnUntraced(function*(broker) {
+      const [prefix, sent] = [yield* topicUnder(broker, {}), "1969-12-31T23:59:58.250Z"]
+      const cases = [
+        ["avro", Codec.avro(Payment, { register: false }), sent, sent],
+        ["json", Codec.json(Payment, { register: false }), "1969-12-31T23:59:59.750Z", "1969-12-31T23:59:57.750Z"]
+      ] as const
+      for (const [format, codec, weRead, javaReads] of cases) {
+        const [kind, name] = [`payment-${format}`, prefix + format]
+        yield* java("make", kind, name, `id=0 at=${sent}`)
+        assert.deepStrictEqual(yield* read(name, codec, 1), [{ ...nothing, id: 0n, at: new Date(weRead) }])
+        yield* write(name, codec, { ...nothing, id: 1n, at: new Date(sent) })
+        assert.deepStrictEqual(yield* java("show", kind, name, 2), [`id=0 at=${sent}`, `id=1 at=${javaReads}`])
       }
     })
   )

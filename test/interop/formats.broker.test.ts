@@ -88,10 +88,17 @@ describe.skipIf(missing)("topics shared with Java", () => {
     Effect.fnUntraced(function*(broker) {
       const codec = Codec.protobufNative(EventSchema)
       assert.deepStrictEqual([definitionText(codec.schemaInfo)], yield* java("definition", "native-event"))
-      assert.deepStrictEqual(
-        [definitionText(Codec.protobuf(EventSchema).schemaInfo)],
-        yield* java("definition", "protobuf-event")
+      // Java 5.0.2 also gives each enum a default. 4.2.4 and this client don't, and the broker takes both for one version.
+      const plain = Codec.protobuf(EventSchema)
+      const [ofJava] = yield* java("definition", "protobuf-event")
+      assert.strictEqual(
+        definitionText(plain.schemaInfo),
+        ofJava.replace(/("symbols":\[[^\]]*\]),"default":"\w+"/g, "$1")
       )
+      const [shared, value] = [topicName(), create(EventSchema, { eventId: "e" })]
+      yield* java("send", "protobuf-event", shared, false, toHex(yield* plain.encode(value)))
+      yield* write(shared, plain, value)
+      assert.deepStrictEqual((yield* readDeliveries(shared, plain, 2)).map(versionOf), [0, 0])
       const reflected = Codec.protobufNative(protobufjs.loadSync(`${fixtures}/event.proto`).lookupType("Event"))
       const name = yield* topicUnder(broker, {})
       yield* write(`${name}-own`, reflected, { eventId: "e", seenAt: { seconds: 5 }, ordersById: { 7: { id: "o" } } })

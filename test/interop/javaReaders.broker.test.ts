@@ -23,7 +23,7 @@ describe.skipIf(missing)("a Java reader", () => {
   afterAll(() => java.stop())
   const test = testOn(() => ofPulsar(serviceUrl, adminUrl))
 
-  // Java 4.2.4 skips the header in a pair, but its `getValue` doesn't for a plain Avro message.
+  // Java 5.0.2 skips the header in a pair, but its `getValue` doesn't for a plain Avro message.
   test(
     "skips the header that the topic's schema names, so a codec without one is refused",
     Effect.fnUntraced(function*() {

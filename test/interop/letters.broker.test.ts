@@ -21,7 +21,7 @@ const javaConsume = (topic: string, subscription: string, args: ReadonlyArray<st
     ])
   )
 
-describe.skipIf(missing)("dead letters and retry messages, with Java 4.2.4", () => {
+describe.skipIf(missing)("dead letters and retry messages, with Java 5.0.2", () => {
   for (const partitions of [0, 2]) {
     it.live(
       `dead letters of the same message, ${

@@ -25,7 +25,7 @@ const javaConsumer = Effect.fnUntraced(function*(topic: string) {
   return lines
 })
 
-describe.skipIf(missing)("Java 4.2.4 on Key_Shared", () => {
+describe.skipIf(missing)("Java 5.0.2 on Key_Shared", () => {
   it.live("each key of a default producer reaches one consumer in order, which mixKeys breaks", () =>
     withClient(Effect.gen(function*() {
       const topic = newTopic("order")

@@ -1,5 +1,5 @@
 /**
- * With clients that somebody else wrote, both ways, on a real Pulsar: the Java client 4.2.4, and the Python client over
+ * With clients that somebody else wrote, both ways, on a real Pulsar: the Java client 5.0.2, and the Python client over
  * the C++ core (which reads and writes chunked messages, and only that is asked of it here).
  */
 import { assert, describe, it } from "@effect/vitest"
@@ -14,7 +14,7 @@ const chunkedSize = 12 * 1024 * 1024
 const cases: ReadonlyArray<
   { readonly name: string; readonly get: () => Promise<Peer>; readonly idsAreWhole: boolean }
 > = [
-  { name: "Java 4.2.4", get: javaPeer, idsAreWhole: true },
+  { name: "Java 5.0.2", get: javaPeer, idsAreWhole: true },
   // Its ids leave the first chunk's partition out.
   { name: "Python 3.13.0", get: pythonPeer, idsAreWhole: false }
 ]

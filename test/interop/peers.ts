@@ -1,5 +1,5 @@
 /**
- * Other Pulsar clients as programs: the Java client (4.2.4) and the Python one (3.13.0, the C++ core). Both have the
+ * Other Pulsar clients as programs: the Java client (5.0.2) and the Python one (3.13.0, the C++ core). Both have the
  * command line that `java/Interop.java` describes. What they need is fetched and built on first use, into the cache
  * folder of `test/pulsar/cache.ts`.
  */
@@ -62,8 +62,7 @@ export interface Peer {
   consume(args: ReadonlyArray<string>, options?: PeerRunOptions): Promise<Array<ConsumedLine>>
 }
 
-/** The shaded jar of 5.0.1 fails with `NoClassDefFoundError`. `javaV5Args` gives the client of Pulsar 5. */
-export const javaClientVersion = "4.2.4"
+export const javaClientVersion = "5.0.2"
 export const pythonClientVersion = "3.13.0"
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url))
@@ -163,7 +162,8 @@ const makePeer = (
   const runPeer = async (args: ReadonlyArray<string>, options: PeerRunOptions = {}): Promise<Array<unknown>> => {
     const result = await exec(command, [...prefix, ...args], { timeoutMs: options.timeoutMs ?? 120_000 })
     if (result.code !== 0) {
-      const said = result.stderr.trim().split("\n").slice(0, 15).join("\n")
+      // The stack of a harmless warning would hide the cause.
+      const said = result.stderr.trim().split("\n").filter((line) => !line.startsWith("\tat ")).slice(0, 15).join("\n")
       throw new Error(`${name} ${args.join(" ")} failed (${result.code}): ${said}`)
     }
     return result.stdout.split("\n").filter((line) => line !== "").map((line) => JSON.parse(line) as unknown)

@@ -24,7 +24,6 @@ import org.apache.avro.reflect.AvroSchema;
 import org.apache.pulsar.client.api.*;
 import org.apache.pulsar.client.api.schema.GenericObject;
 import org.apache.pulsar.client.api.schema.SchemaDefinition;
-import org.apache.pulsar.client.impl.schema.StringSchema;
 import org.apache.pulsar.common.schema.KeyValue;
 import org.apache.pulsar.common.schema.KeyValueEncodingType;
 import org.apache.pulsar.common.schema.SchemaInfo;
@@ -33,6 +32,8 @@ import org.apache.pulsar.shade.org.apache.avro.generic.GenericDatumReader;
 import org.apache.pulsar.shade.org.apache.avro.generic.GenericDatumWriter;
 import org.apache.pulsar.shade.org.apache.avro.io.DecoderFactory;
 import org.apache.pulsar.shade.org.apache.avro.io.EncoderFactory;
+import org.apache.pulsar.shade.org.apache.pulsar.client.impl.schema.StringSchema;
+import org.apache.pulsar.shade.org.apache.pulsar.client.schema.AvroTrustedClasses;
 
 /**
  * The Java client with Avro, Protobuf and key/value schemas. Its argument is the service URL. Each line of its input
@@ -331,6 +332,8 @@ public final class Golden {
     }
 
     public static void main(String[] args) throws Exception {
+        // Schema.PROTOBUF trusts only the class that it is given, and refuses the messages in its fields.
+        AvroTrustedClasses.trustPackages("audit", "common", "shop", "com.google.protobuf");
         var client = PulsarClient.builder().serviceUrl(args[0]).build();
         new BufferedReader(new InputStreamReader(System.in)).lines().forEach(line -> new Thread(() -> {
             List<String> fields = List.of(line.split("\t", -1));
