@@ -11,6 +11,7 @@ import * as Cause from "effect/Cause"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import type * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
 import type * as Socket from "effect/socket/Socket"
 import type * as Auth from "../../Auth.ts"
@@ -146,7 +147,7 @@ export class Connection {
   /** The ids of unanswered topic list requests, including abandoned ones: their large responses may still arrive. */
   private readonly awaitedLists = new Set<number>()
   private readonly handshake = new Completion<void, PulsarError.PulsarError>()
-  private readonly runFork: (effect: Effect.Effect<unknown>) => unknown
+  private readonly runFork: <A, E>(effect: Effect.Effect<A, E>) => Fiber.Fiber<A, E>
   private readonly scope: Scope.Closeable
   private nextRequestId = 0
   private reads = 0
@@ -162,7 +163,7 @@ export class Connection {
   constructor(
     options: ConnectionOptions,
     scope: Scope.Closeable,
-    runFork: (effect: Effect.Effect<unknown>) => unknown
+    runFork: Connection["runFork"]
   ) {
     this.options = options
     this.credentials = new Credentials(options.auth)

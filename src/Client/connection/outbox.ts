@@ -6,6 +6,7 @@ import type * as Arr from "effect/Array"
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import type * as Fiber from "effect/Fiber"
 import type * as Socket from "effect/socket/Socket"
 import { joinSmallParts } from "../../internal/bytes.ts"
 import type * as Frame from "../../Protocol/frame.ts"
@@ -32,7 +33,7 @@ export class Outbox {
   isInLargePart = false
   /** The callbacks of producers whose entries were refused because the queue was full. */
   private readonly blockedWriters = new Set<() => void>()
-  private readonly runFork: (effect: Effect.Effect<unknown>) => unknown
+  private readonly runFork: <A, E>(effect: Effect.Effect<A, E>) => Fiber.Fiber<A, E>
   private readonly onFailure: (cause: Cause.Cause<Socket.SocketError>) => void
 
   constructor(runFork: Outbox["runFork"], onFailure: Outbox["onFailure"]) {
@@ -110,16 +111,13 @@ export class Outbox {
     }
     const parts = join(this.takeParts())
     const bytes = parts.reduce((sum, { length }) => sum + length, 0)
-    this.runFork(
-      Effect.onExit(this.writer.writeAll(parts), (exit) => {
-        if (Exit.isFailure(exit)) this.onFailure(exit.cause)
-        this.unwritten -= bytes
-        this.accepted += bytes
-        this.resumeWriters()
-        this.flush()
-        return Effect.void
-      }).pipe(Effect.ignore)
-    )
+    this.runFork(this.writer.writeAll(parts)).addObserver((exit) => {
+      if (Exit.isFailure(exit)) this.onFailure(exit.cause)
+      this.unwritten -= bytes
+      this.accepted += bytes
+      this.resumeWriters()
+      this.flush()
+    })
   }
 }
 
