@@ -24,6 +24,7 @@ import { makePayloadEncryption } from "./encryption.ts"
 import * as Metrics from "./metrics.ts"
 import { type Checked, type Settings, sweepMillisOf } from "./options.ts"
 import { BatchDelay } from "./pipeline/batchDelay.ts"
+import { GatheredWrites } from "./pipeline/gatheredWrites.ts"
 import { makeSegments, type Segments } from "./segments/segments.ts"
 import { ProducerSession } from "./session.ts"
 import type { SendTraps } from "./traps.ts"
@@ -129,9 +130,11 @@ export const openSessions = Effect.fnUntraced(
         )
     }
 
+    const isDefaultDelay = settings.batching?.isDefaultDelay === true
     const shared = {
       linkShare,
-      batchDelay: new BatchDelay(batchTimer, settings.batching?.isDefaultDelay === true ? begun : undefined),
+      batchDelay: new BatchDelay(batchTimer, isDefaultDelay ? begun : undefined),
+      gatheredWrites: isDefaultDelay ? new GatheredWrites(begun) : undefined,
       sweepTimer,
       budget,
       clock,

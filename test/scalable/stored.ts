@@ -39,13 +39,13 @@ export const connectionOf = Effect.fnUntraced(function*(topic: string) {
     /** Lets some more entries reach the broker, and then loses all of one session. Returns their commands. */
     loseEntries: (after = 0) => {
       const lost: Array<CommandSend> = []
-      outbox.writeEntry = (frame, onWritable) => {
+      outbox.writeEntry = (frame, onWritable, mayWait) => {
         const { send } = pulsar.proto.BaseCommand.decode(
           frame.head.subarray(8),
           Buffer.from(frame.head).readUInt32BE(4)
         )
         const isLost = after-- <= 0 && `${send!.producerId}` === `${(lost[0] ?? send).producerId}`
-        return isLost ? lost.push(send!) > 0 : writeEntry(frame, onWritable)
+        return isLost ? lost.push(send!) > 0 : writeEntry(frame, onWritable, mayWait)
       }
       return lost
     },

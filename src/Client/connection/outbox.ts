@@ -20,6 +20,8 @@ const highWaterBytes = 1024 * 1024
 const smallPart = 2048
 /** A larger part is written in slices, because a socket reports no progress within one write. */
 const sliceBytes = 1024 * 1024
+/** Entries wait for a shared write only up to this many bytes, because a larger write saves nothing more. */
+const maxGatheredBytes = 64 * 1024
 
 export class Outbox {
   private writer: Socket.Writer | undefined
@@ -62,27 +64,36 @@ export class Outbox {
 
   /** Queues a frame's bytes. Everything queued in one microtask leaves as one write. */
   write(bytes: Uint8Array): void {
-    if (this.writer === undefined) return
-    this.queued.push(bytes)
-    this.unwritten += bytes.length
-    if (!this.flushing) {
-      this.flushing = true
-      queueMicrotask(this.flush)
-    }
+    this.enqueue(bytes)
+    this.flushSoon()
   }
 
   /**
    * Queues an entry. If the queue is full it returns false without queueing, and calls `onWritable` once there is
-   * capacity.
+   * capacity. With `mayWait` the entry leaves with the next write, and the caller must call `flushSoon` later.
    */
-  writeEntry(frame: Frame.EntryFrame, onWritable: () => void): boolean {
+  writeEntry(frame: Frame.EntryFrame, onWritable: () => void, mayWait: boolean): boolean {
     if (this.unwritten >= highWaterBytes) {
       this.blockedWriters.add(onWritable)
       return false
     }
-    this.write(frame.head)
-    if (frame.payload.length > 0) this.write(frame.payload)
+    this.enqueue(frame.head)
+    if (frame.payload.length > 0) this.enqueue(frame.payload)
+    if (!mayWait || this.unwritten >= maxGatheredBytes) this.flushSoon()
     return true
+  }
+
+  /** Writes what is queued in a microtask, or after the write in flight. */
+  flushSoon(): void {
+    if (this.flushing || this.queued.length === 0) return
+    this.flushing = true
+    queueMicrotask(this.flush)
+  }
+
+  private enqueue(bytes: Uint8Array): void {
+    if (this.writer === undefined) return
+    this.queued.push(bytes)
+    this.unwritten += bytes.length
   }
 
   /** Resumes blocked producers in order, so that one busy producer doesn't starve the others. */

@@ -41,6 +41,8 @@ export class OpenBatch {
   private hasTimer = false
   /** Whether the timer, or a producer that waits for memory, will flush the batch. */
   isLingering = false
+  /** True while a batch is written that a new key has ended before its timer. */
+  isEndingEarly = false
   private readonly onMemoryWanted = () => {
     if (!this.awaitsReceipts) this.pipeline.guard(() => this.flush())
   }
@@ -68,7 +70,9 @@ export class OpenBatch {
       this.container.hasRoomFor(payloadOf(item).length, encodedSize(fields), maxMessageSize - allowance, fields)
     ) return
     // A new key is the usual case, so the next batch then takes over the running timer and the send group.
-    this.write(isNewKey && this.isLingering ? this.container.takeAll() : this.takeBatches())
+    this.isEndingEarly = isNewKey && this.isLingering
+    this.write(this.isEndingEarly ? this.container.takeAll() : this.takeBatches())
+    this.isEndingEarly = false
     this.dataKey = dataKey
     this.transaction = transaction
     this.first = fields
@@ -122,6 +126,7 @@ export class OpenBatch {
   }
 
   flush(): void {
+    this.deps.gatheredWrites?.flush()
     this.write(this.takeBatches())
   }
 
@@ -140,6 +145,7 @@ export class OpenBatch {
   /** Forgets the batch, which an exception may have left half written. The caller must fail its sends. */
   discard(): void {
     this.container = containerFor(this.deps.settings)
+    this.isEndingEarly = false
     this.takeBatches()
   }
 

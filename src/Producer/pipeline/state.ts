@@ -15,6 +15,7 @@ import type { TransactionalEntries } from "../transactionalEntries.ts"
 import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import { UnconfirmedEntries } from "../unconfirmedEntries.ts"
 import type { ChunkEvents } from "./chunkEvents.ts"
+import type { GatheredWrites } from "./gatheredWrites.ts"
 import { SendLimits } from "./limits.ts"
 import type { Messages, SendGroup } from "./pendingSend.ts"
 import { UploadPauses } from "./uploadPauses.ts"
@@ -36,6 +37,7 @@ export interface Deps {
    * connection has capacity, or `writeAll` on the next connection.
    */
   readonly write: (frame: Frame.EntryFrame, isTransactional: boolean) => boolean
+  readonly gatheredWrites?: GatheredWrites | undefined
   /** Explains why a send has probably had no receipt since the given time. */
   readonly whyNoReceipt: (since: number) => string
   /** Calls back once, at the latest when the batch delay is over. */
