@@ -33,6 +33,8 @@ const directReadBytes = 1024 * 1024
  */
 const hasOnread = !("Bun" in globalThis || "Deno" in globalThis)
 
+const noBytes = Effect.succeed([new Uint8Array(0)] as const)
+
 /** Closes a socket after its pending writes are flushed. */
 const end = (socket: Net.Socket): void => {
   if (socket.closed) return
@@ -80,6 +82,11 @@ const plain = (host: string, port: number): Effect.Effect<Socket.Socket> => {
   /** Bytes that were read after the waiting pull was interrupted. The next pull returns them. */
   let ready: Uint8Array | undefined
   let pull: Effect.Effect<readonly [Uint8Array], Socket.SocketError>
+  const endPull: Resume = (result) => {
+    const resume = waiting
+    waiting = undefined
+    resume?.(result)
+  }
   const connect = () =>
     socket = Net.connect({
       host,
@@ -91,10 +98,11 @@ const plain = (host: string, port: number): Effect.Effect<Socket.Socket> => {
         // waits, because the frame's free space may be outdated otherwise.
         buffer: () => (waiting && readTargets.get(pull)?.room?.subarray(0, directReadBytes)) ?? buffer,
         callback: (count, filled) => {
-          const resume = waiting
-          waiting = undefined
-          if (resume === undefined) ready = filled.subarray(0, count)
-          else resume(Effect.succeed([filled.subarray(0, count)]))
+          const bytes = filled.subarray(0, count)
+          const target = readTargets.get(pull)
+          if (waiting === undefined) ready = bytes
+          else if (target === undefined) endPull(Effect.succeed([bytes]))
+          else if (!target.onRead([bytes])) endPull(noBytes)
           // Pause the socket unless the next pull is already waiting, so that unread bytes aren't overwritten.
           return waiting !== undefined
         }
@@ -110,8 +118,7 @@ const plain = (host: string, port: number): Effect.Effect<Socket.Socket> => {
         // shared buffer is still in use.
         const ended = (reason: Socket.SocketErrorReason) => {
           end ??= new Socket.SocketError({ reason })
-          waiting?.(Effect.fail(end))
-          waiting = undefined
+          endPull(Effect.fail(end))
         }
         socket!.once("end", () => ended(new Socket.SocketCloseError({ code: 1000 })))
         socket!.once("error", (cause) => ended(new Socket.SocketReadError({ cause })))

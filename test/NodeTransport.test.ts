@@ -3,7 +3,7 @@
  * up each time that it is dialled.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Exit, Scope } from "effect"
+import { Effect, Exit, Fiber, Scope } from "effect"
 import dns from "node:dns"
 import { vi } from "vitest"
 import * as Connection from "../src/Client/connection/connection.ts"
@@ -47,7 +47,7 @@ describe("NodeTransport", () => {
       const { pull } = yield* socket.reader
       const writer = yield* socket.writer
       const outdated = new Uint8Array(1000)
-      readTargets.set(pull, { room: outdated })
+      readTargets.set(pull, { room: outdated, onRead: () => false })
       yield* writer.write(Frame.encodeCommand(Raw.connect()))
       yield* pull
       yield* Effect.yieldNow
@@ -55,6 +55,36 @@ describe("NodeTransport", () => {
       yield* pull
       assert.deepStrictEqual(outdated, new Uint8Array(1000))
     }).pipe(Effect.provide(NodeTransport.layer)))
+
+  it.live("a waiting pull passes each read to its target, until the target ends it", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make()
+      const socket = yield* (yield* Transport).connect({ host: broker.host, port: broker.port, tls: undefined })
+      const { pull } = yield* socket.reader
+      const writer = yield* socket.writer
+      let reads = 0
+      readTargets.set(pull, { room: undefined, onRead: () => ++reads < 3 })
+      const pulling = yield* Effect.forkChild(pull, { startImmediately: true })
+      const ping = { type: type.PING, ping: {} }
+      for (const [i, command] of [Raw.connect(), ping, ping].entries()) {
+        assert.isUndefined(pulling.pollUnsafe())
+        yield* writer.write(Frame.encodeCommand(command))
+        yield* eventually("the answer is read", () => reads > i)
+      }
+      assert.deepStrictEqual(yield* Fiber.join(pulling), [new Uint8Array(0)])
+    }).pipe(Effect.provide(NodeTransport.layer)))
+
+  it.live("an exception in a read fails the connection, and not the process", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make()
+      const connection = yield* Connection.make(connectionOptions(broker)).pipe(Effect.provide(NodeTransport.layer))
+      connection.handlers.dispatch = () => {
+        throw new Error("broken")
+      }
+      connection.send({ type: type.PING, ping: {} })
+      yield* eventually("the connection is lost", () => connection.state === "Lost")
+      assert.include(connection.lost!.message, "a handler failed: Error: broken")
+    }))
 
   it.live("bytes that were queued before a close reach the peer", () =>
     Effect.gen(function*() {

@@ -17,7 +17,7 @@ import type * as Socket from "effect/socket/Socket"
 import type * as Auth from "../../Auth.ts"
 import { callUserCode } from "../../internal/callUserCode.ts"
 import { Completion } from "../../internal/completion.ts"
-import { readTargets } from "../../internal/readTargets.ts"
+import { type ReadTarget, readTargets } from "../../internal/readTargets.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import * as Frame from "../../Protocol/frame.ts"
 import { FrameSplitter } from "../../Protocol/frameSplitter.ts"
@@ -107,7 +107,7 @@ const topicLists: ReadonlySet<number> = new Set([
 const rejectedWindowMillis = 60_000
 
 /** A connection to a broker. Its `state` only moves forward: Handshaking, Ready, Lost. */
-export class Connection {
+export class Connection implements ReadTarget {
   readonly options: ConnectionOptions
   /** The connection's name in errors and logs: `host:port`, plus the target broker if the host is a proxy. */
   readonly name: string
@@ -297,16 +297,29 @@ export class Connection {
 
   // ---- reading -------------------------------------------------------------------------------------------------
 
-  /** Splits the bytes of one socket read into frames, and dispatches them. */
-  onRead(chunks: ReadonlyArray<Uint8Array>): void {
+  get room(): Uint8Array | undefined {
+    return this.splitter.room
+  }
+
+  /** Splits the bytes of one socket read into frames, and dispatches them. Returns whether the next read may follow at once. */
+  onRead(chunks: ReadonlyArray<Uint8Array>): boolean {
     this.reads++
-    this.yieldsAfterRead = false
-    for (const chunk of chunks) {
-      const error = this.splitter.push(chunk, this.onFrame)
-      if (error !== undefined) this.die(Errors.notFrames(this.name, error))
-      if (this.state === "Lost") return
+    try {
+      for (const chunk of chunks) {
+        const error = this.splitter.push(chunk, this.onFrame)
+        if (error !== undefined) this.die(Errors.notFrames(this.name, error))
+        if (this.state === "Lost") return false
+      }
+      this.handlers.onReadEnd()
+    } catch (defect) {
+      this.onDefect(defect)
     }
-    this.handlers.onReadEnd()
+    return this.state !== "Lost" && !this.yieldsAfterRead
+  }
+
+  /** Reading should never throw. If it does, the connection fails, so that it doesn't stall silently. */
+  onDefect(defect: unknown): void {
+    this.die(Errors.lost(this.name, `a handler failed: ${defect}`, defect))
   }
 
   /** Returns a large frame's buffer for reuse. The caller must have copied its bytes, and keep no view of them. */
@@ -542,13 +555,15 @@ export const make = Effect.fnUntraced(function*(
       socket.reader,
       (error) => Errors.ofSocket(connection.name, error)
     )
-    readTargets.set(reader.pull, connection.splitter)
+    readTargets.set(reader.pull, connection)
     const writer = yield* socket.writer
     const read = Effect.gen(function*() {
       while (connection.state !== "Lost") {
         const chunks = yield* reader.pull
         connection.onRead(chunks as ReadonlyArray<Uint8Array>)
-        if (connection.yieldsAfterRead) yield* Effect.yieldNow
+        if (!connection.yieldsAfterRead) continue
+        connection.yieldsAfterRead = false
+        yield* Effect.yieldNow
       }
     }).pipe(
       Effect.catch((error) =>
@@ -560,10 +575,7 @@ export const make = Effect.fnUntraced(function*(
           )
         )
       ),
-      // Dispatch should never throw. If it does, fail the connection, so that it doesn't stall silently.
-      Effect.catchDefect((defect) =>
-        Effect.sync(() => connection.die(Errors.lost(connection.name, `a handler failed: ${defect}`, defect)))
-      )
+      Effect.catchDefect((defect) => Effect.sync(() => connection.onDefect(defect)))
     )
     yield* Effect.forkIn(read, scope, { startImmediately: true })
     yield* connection.greet(writer)
