@@ -32,6 +32,7 @@ export const slowWithoutBroker = [
   "test/examples.test.ts",
   "test/guarantees/receivingSlowly.test.ts",
   "test/guides.test.ts",
+  "test/guidesEventTypes.test.ts",
   "test/guidesTenants.test.ts",
   "test/package.test.ts",
   "test/progress/",
