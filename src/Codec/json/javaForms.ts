@@ -92,7 +92,8 @@ const readParts = (list: ReadonlyArray<unknown>, unit: TimeUnit): bigint => {
 const readSeconds = (digits: string): bigint => {
   const [, sign, whole, fraction = "", exponent = "0"] = decimalPattern.exec(digits) ??
     mismatch("the number is no time")
-  // For a time before 1970, Java writes the preceding whole second, and then the nanoseconds since that second.
+  // For a time before 1970, Java 4 writes the preceding whole second, and then the nanoseconds since that second. Java 5.0.2 writes the
+  // plain negative number, which looks the same.
   if (fraction.length === 9 && exponent === "0") return BigInt(sign + whole) * nanosPerSecond + BigInt(fraction)
   const shift = 9 - fraction.length + Number(exponent)
   const unscaled = BigInt(sign + whole + fraction)
