@@ -12,20 +12,17 @@ import * as Queue from "effect/Queue"
 import "effect/Schema"
 import * as Stream from "effect/Stream"
 import { connect } from "node:net"
+import { commandFrame, connectFrame, Type } from "./bare/commands.js"
 import { startRound } from "./round.js"
 
 const [port, topic, sizeText, countText, mode] = process.argv.slice(2)
 const [size, count] = [Number(sizeText), Number(countText)]
 
-const text = (field: number, value: string) => [field << 3 | 2, value.length, ...Buffer.from(value)]
-const number = (field: number, value: number) => [field << 3, value]
-const frame = (type: number, fields: ReadonlyArray<number>) => {
-  const command = [...number(1, type), type << 3 | 2, fields.length, ...fields]
-  return [0, 0, 0, command.length + 4, 0, 0, 0, command.length, ...command]
-}
-const connectFrame = frame(2, [...text(1, "floor"), ...number(4, 21)])
-const subscribe = frame(4, [...text(1, topic), ...text(2, "s"), ...number(3, 0), ...number(4, 1), ...number(5, 1)])
-const flow = frame(11, [...number(1, 1), 2 << 3, 0xff, 0xff, 0x7f])
+const requests = [
+  connectFrame,
+  commandFrame(Type.subscribe, { 1: topic, 2: "s", 3: 0, 4: 1, 5: 1 }),
+  commandFrame(Type.flow, { 1: 1, 2: 2 ** 21 - 1 })
+]
 
 let left = count + (count >> 1)
 let endRound = () => {}
@@ -55,4 +52,4 @@ const onRead = (length: number): boolean => {
 }
 
 connect({ host: "127.0.0.1", port: Number(port), onread: { buffer: () => message.subarray(filled), callback: onRead } })
-  .write(Uint8Array.from([...connectFrame, ...subscribe, ...flow]))
+  .write(Buffer.concat(requests))
