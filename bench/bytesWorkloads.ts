@@ -13,8 +13,6 @@ interface Workload {
   readonly mode: string
   readonly size: number
   readonly count: number
-  /** Java's warm-up on the stub broker. After half of a small count, its compiler would still be at work. */
-  readonly javaWarmup?: number
   /** Replaces `--max-pending`. */
   readonly maxPending?: number
   readonly poolMessages?: boolean
@@ -41,9 +39,9 @@ const consuming = {
 }
 const pooling = { ...run, poolMessages: true }
 
-const of64KiB = { size: 65_536, count: 16_000, javaWarmup: 100_000, maxPending: 100 }
-const of1MB = { size: 1_000_000, count: 1000, javaWarmup: 6000, maxPending: 10 }
-const of25MB = { size: 25_000_000, count: 40, javaWarmup: 120 }
+const of64KiB = { size: 65_536, count: 16_000, maxPending: 100 }
+const of1MB = { size: 1_000_000, count: 1000, maxPending: 10 }
+const of25MB = { size: 25_000_000, count: 40 }
 
 const workloads: ReadonlyArray<Workload> = [
   { name: "produce 100 B", size: 100, count: 1_000_000, ...producing },
@@ -51,14 +49,7 @@ const workloads: ReadonlyArray<Workload> = [
   { name: "consume 100 B", size: 100, count: 1_000_000, ...consuming },
   { name: "consume 1 KiB", size: 1024, count: 400_000, ...consuming },
   { name: "produce unbatched", mode: "produce-nobatch", size: 1024, count: 100_000, ...send, addon: ["send"] },
-  {
-    name: "produce one after another",
-    mode: "produce-serial",
-    size: 1024,
-    count: 20_000,
-    javaWarmup: 100_000,
-    ...send
-  },
+  { name: "produce one after another", mode: "produce-serial", size: 1024, count: 20_000, ...send },
   { name: "produce 64 KiB", mode: "produce", ...of64KiB, ...send },
   { name: "consume 64 KiB", mode: "consume", ...of64KiB, ...run },
   { name: "consume 64 KiB, pooled", mode: "consume", ...of64KiB, ...pooling },
@@ -103,21 +94,19 @@ export const compareBytes = async (settings: Settings, url: string, broker: Admi
   const { choose, clients, only, scale } = settings
   writeFileSync(payload, randomBytes(Math.max(...workloads.map(({ size }) => size))))
   for (const workload of workloads.filter(({ name }) => only.test(name))) {
-    const { javaWarmup, maxPending = settings.maxPending, mode, name, poolMessages, size } = workload
+    const { maxPending = settings.maxPending, mode, name, poolMessages, size } = workload
     const count = Math.ceil(workload.count * scale)
     const topic = broker === undefined ? madeUpTopic(workload) : `bench-${randomUUID()}`
-    const warmupOf = (label: string) =>
-      label === "Java" && broker === undefined && javaWarmup !== undefined ? Math.ceil(javaWarmup * scale) : count >> 1
-    const flagsOf = ({ label }: Client, mode: string): Command => {
+    const flagsOf = (mode: string): Command => {
       // A consumer of made-up messages compares them with nothing, and the payload would only count in its memory.
       const file = broker === undefined && mode.includes("consume") ? {} : { payload }
-      const flags = { url, topic, mode, size, count, warmup: warmupOf(label), ...file, subscription: randomUUID() }
+      const flags = { url, topic, mode, size, count, warmup: count >> 1, ...file, subscription: randomUUID() }
       const words = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)])
       return [...words, "--max-pending", String(maxPending), ...poolMessages ? ["--pool-messages"] : []]
     }
     const hasFloors = broker === undefined && mode === "chunked-consume" && !poolMessages
     const rows = [
-      ...(await driversOf(settings, workload)).map((driver) => ({ ...driver, flags: () => flagsOf(driver, mode) })),
+      ...(await driversOf(settings, workload)).map((driver) => ({ ...driver, flags: () => flagsOf(mode) })),
       ...choose(hasFloors ? floors : []).map(({ label, way }) => ({
         label,
         command: clients.floor("chunks"),
@@ -127,8 +116,10 @@ export const compareBytes = async (settings: Settings, url: string, broker: Admi
     await broker?.createTopic(topic)
     if (broker !== undefined && mode.includes("consume")) {
       await broker.createSubscription(topic, "keep", "earliest")
-      const [filler] = [...clients.peers("bytes").filter(({ label }) => label === "Java"), ...clients.own("bytes")]
-      await runDriver([...filler.command, ...flagsOf(filler, mode.replace("consume", "produce"))])
+      // Java's batches are the backlog's, if Java is there. With `--fill` it sends each message once.
+      const java = clients.peers("bytes").find(({ label }) => label === "Java")
+      const filler = java === undefined ? clients.own("bytes")[0].command : [...java.command, "--fill"]
+      await runDriver([...filler, ...flagsOf(mode.replace("consume", "produce"))])
     }
     const results = new Results()
     await takeTurns(

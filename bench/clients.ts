@@ -1,7 +1,7 @@
 /**
  * Builds the drivers and the stub broker. A peer whose tools are missing is left out, with a line that says so.
  */
-import { cpSync, globSync, mkdirSync } from "node:fs"
+import { cpSync, globSync, mkdirSync, rmSync } from "node:fs"
 import { basename, delimiter, join, resolve } from "node:path"
 import { javaV5Args } from "../test/interop/peers.ts"
 import { javaCommand, maven, nettyAccess, run } from "../test/pulsar/cache.ts"
@@ -34,7 +34,7 @@ export interface Clients {
   /** The byte workloads with the Node addon, if it loads. Installed on demand. */
   readonly addon: () => Promise<Command | undefined>
   /** A program that does the work without a client. */
-  readonly floor: (driver: "chunks" | "service" | "scale") => Command
+  readonly floor: (driver: "chunks" | "keyed" | "service" | "scale") => Command
   readonly stubBroker: string | undefined
 }
 
@@ -61,14 +61,19 @@ export const optional = async <A>(name: string, build: () => Promise<A>): Promis
   }
 }
 
+/** `Blocks.java` reads the CPU time of the compiler's threads, so none of them may end. */
+const jvm = [javaCommand(), "-XX:-UseDynamicNumberOfCompilerThreads"]
+
 const buildJava = async (): Promise<Command> => {
   const [jars, classes] = [join(buildFolder, "java/lib"), join(buildFolder, "java/classes")]
   const pom = join(root, "bench/drivers/java/pom.xml")
+  // The jars of another version would stay on the class path.
+  rmSync(jars, { recursive: true, force: true })
   await maven("copy-dependencies", { outputDirectory: jars, includeScope: "runtime" }, pom)
   const sources = globSync(join(root, "bench/drivers/java/*.java"))
   await run(javaCommand("javac"), ["-proc:none", "-cp", join(jars, "*"), "-d", classes, ...sources])
   return [
-    javaCommand(),
+    ...jvm,
     ...nettyAccess,
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
     "-cp",
@@ -100,9 +105,11 @@ export const buildClients = async (checkouts: ReadonlyArray<string>, prefix: Com
       ...go === undefined || driver !== "bytes" ? [] : [{ label: "Go", command: [go] }]
     ],
     javaV5: async () => {
-      const sources = ["Orders", "v5/ScalableService"].map((name) => join(root, `bench/drivers/java/${name}.java`))
+      const sources = ["Blocks", "Orders", "v5/ScalableService"].map((name) =>
+        join(root, `bench/drivers/java/${name}.java`)
+      )
       const args = await optional("Java v5", () => javaV5Args(...sources))
-      return args === undefined ? [] : [{ label: "Java", command: [javaCommand(), ...args, "ScalableService"] }]
+      return args === undefined ? [] : [{ label: "Java", command: [...jvm, ...args, "ScalableService"] }]
     },
     own: (driver, label) => {
       const node = [...prefix, process.execPath, ...driver === "scale" ? ["--expose-gc"] : []]

@@ -74,6 +74,9 @@ export const compareServices = async ({ choose, clients, only, scale, ...turns }
     const rows = [
       ...drivers.map((driver) => ({ ...driver, turn: onNewTopic(produceAndConsume) })),
       ...withGen.map((driver) => ({ ...driver, turn: onNewTopic(fillAndConsumeWithGen) })),
+      ...kind === "-by-key" && format === "json"
+        ? [{ label: "a bare client", command: clients.floor("keyed"), turn: onNewTopic(produceAndConsume) }]
+        : [],
       ...kind === "" || kind === "-traced" ? [{ label: "no client", command: floor, turn: produceAndConsume }] : [],
       ...kind === "" ? [{ label: "no client, `Effect.gen`", command: floor, turn: consumeWithGen }] : []
     ]

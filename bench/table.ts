@@ -18,6 +18,11 @@ export interface Figures {
   readonly peak_rss_mb: number
 }
 
+interface Run extends Figures {
+  /** Java's compiler was still at work at the limit of its warm-up. */
+  readonly is_cold?: boolean
+}
+
 /** Lists the rows once for each round. Each round starts one row later, so that no row always has the first turn. */
 export const inTurns = <Row>(rows: ReadonlyArray<Row>, rounds: number): ReadonlyArray<Row> =>
   Array.from({ length: rounds }, (_, round) => rows.map((_, i) => rows[(round + i) % rows.length])).flat()
@@ -44,13 +49,13 @@ export const takeTurns = async <Row extends Client>(
 export type Meet = () => Promise<void>
 
 /** Undefined when the driver fails. */
-export const runDriver = async ([program, ...args]: Command): Promise<Figures | undefined> => {
+export const runDriver = async ([program, ...args]: Command): Promise<Run | undefined> => {
   const { stderr, stdout } = await exec(program, args, { timeoutMs: 300_000 })
     .catch((error) => ({ stderr: String(error), stdout: "" }))
   // A driver that falls into one of the client's traps may not measure what it says.
   for (const code of new Set(stdout.match(/(?<=pulsar_code: ')\w+/g))) console.error(`${args[0]} has logged ${code}`)
   const line = stdout.split("\n").findLast((line) => line.startsWith(`{"`))
-  if (line !== undefined) return JSON.parse(line) as Figures
+  if (line !== undefined) return JSON.parse(line) as Run
   console.error(`${program} ${args.join(" ")} failed: ${stderr.slice(-300)}`)
   process.exitCode = 1
   return undefined
@@ -58,7 +63,7 @@ export const runDriver = async ([program, ...args]: Command): Promise<Figures | 
 
 /** The figures of each client, by its label. */
 export class Results {
-  private readonly runs = new Map<string, Array<Figures | undefined>>()
+  private readonly runs = new Map<string, Array<Run | undefined>>()
 
   async measure(label: string, command: Command): Promise<void> {
     const runs = this.runs.get(label) ?? []
@@ -76,7 +81,9 @@ export class Results {
   print(workload: string, count: number): void {
     const java = this.runs.get("Java")
     for (const [i, [label, runs]] of [...this.runs].entries()) {
-      console.log(`| ${[i === 0 ? workload : "", label, ...cellsOf(runs, java, count)].join(" | ")} |`)
+      const cold = runs.filter((run) => run?.is_cold).length
+      const client = cold === 0 ? label : `${label}, not warm in ${cold} of ${runs.length} rounds`
+      console.log(`| ${[i === 0 ? workload : "", client, ...cellsOf(runs, java, count)].join(" | ")} |`)
     }
   }
 }

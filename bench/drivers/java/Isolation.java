@@ -3,7 +3,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.*;
 import org.apache.pulsar.client.api.*;
-import org.apache.pulsar.client.impl.MultiplierRedeliveryBackoff;
+import org.apache.pulsar.shade.org.apache.pulsar.client.impl.MultiplierRedeliveryBackoff;
 
 /** The Java client as a consumer of bench/isolation.ts. isolation.ts in the folder above describes its arguments and lines. */
 public class Isolation {

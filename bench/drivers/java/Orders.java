@@ -2,21 +2,15 @@ import java.lang.management.ManagementFactory;
 import java.nio.file.*;
 import java.util.*;
 
-/** The orders of the typed service, and the timing of a driver. It is compiled with two versions of the client, so it uses neither. */
+/** The orders of the typed service, and the figures of a process. It is compiled with two APIs of the client, so it uses neither. */
 public class Orders {
   public static class Line { public double price; public long quantity; public String sku; }
   public static class Order { public String customer, id; public List<Line> lines; public boolean paid; public long time; public double total; }
 
-  static long cpu, began;
   static long cpuNow() { return ((com.sun.management.OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean()).getProcessCpuTime(); }
   static double peakMb() throws Exception {
     String peak = Files.readAllLines(Path.of("/proc/self/status")).stream().filter(l -> l.startsWith("VmHWM")).findFirst().get();
     return Long.parseLong(peak.replaceAll("\\D", "")) / 1024.0;
-  }
-  static void start() { cpu = cpuNow(); began = System.nanoTime(); }
-  static void report(int count) throws Exception {
-    double rate = count * 1e9 / (System.nanoTime() - began), seconds = (cpuNow() - cpu) / 1e9;
-    System.out.printf(Locale.ROOT, "{\"msgs_per_s\":%.2f,\"cpu_s\":%.3f,\"peak_rss_mb\":%.0f}%n", rate, seconds, peakMb());
   }
 
   static Order order(int i) {

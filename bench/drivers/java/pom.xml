@@ -7,7 +7,7 @@
     <dependency>
       <groupId>org.apache.pulsar</groupId>
       <artifactId>pulsar-client</artifactId>
-      <version>4.2.4</version>
+      <version>5.0.2</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
@@ -18,7 +18,7 @@
       <groupId>io.opentelemetry</groupId>
       <artifactId>opentelemetry-sdk</artifactId>
       <!-- The SDK must have the version of the API that the client brings. -->
-      <version>1.62.0</version>
+      <version>1.67.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -1,4 +1,5 @@
 import java.util.Arrays;
+import java.util.UUID;
 import java.util.concurrent.Semaphore;
 import org.apache.pulsar.client.api.v5.*;
 import org.apache.pulsar.client.api.v5.config.*;
@@ -19,8 +20,8 @@ public class ScalableService {
         Arrays.setAll(orders, Orders::order);
         var producer = client.newProducer(schema).topic(topic).compressionPolicy(CompressionPolicy.of(CompressionType.LZ4)).create().async();
         Semaphore places = new Semaphore(1000);
-        for (int round = 0; round < 2; round++) {
-          Orders.start();
+        do {
+          Blocks.start();
           for (int i = 0; i < count; i++) {
             places.acquire();
             Orders.Order o = orders[i % orders.length];
@@ -29,18 +30,26 @@ public class ScalableService {
           }
           places.acquire(1000);
           places.release(1000);
-        }
+        } while (!Blocks.report(count));
       } else {
-        var consumer = client.newStreamConsumer(schema).topic(topic).subscriptionName("s" + ProcessHandle.current().pid())
-            .subscriptionInitialPosition(SubscriptionInitialPosition.EARLIEST).subscribe();
-        for (int i = 0; i < 2 * count; i++) {
-          if (i == count) Orders.start();
-          Message<Orders.Order> m = consumer.receive();
-          if (!m.value().customer.equals(m.key().get()) || !m.properties().get("tenant").equals("north")) throw new Exception("wrong message");
-          consumer.acknowledgeCumulative(m.id());
+        for (boolean isDone = false; !isDone;) {
+          try (var consumer = client.newStreamConsumer(schema).topic(topic).subscriptionName(UUID.randomUUID().toString())
+              .subscriptionInitialPosition(SubscriptionInitialPosition.EARLIEST).subscribe()) {
+            handle(consumer, count);
+            Blocks.start();
+            handle(consumer, count);
+            isDone = Blocks.report(count);
+          }
         }
       }
-      Orders.report(count);
+    }
+  }
+
+  static void handle(StreamConsumer<Orders.Order> consumer, int count) throws Exception {
+    for (int i = 0; i < count; i++) {
+      Message<Orders.Order> m = consumer.receive();
+      if (!m.value().customer.equals(m.key().get()) || !m.properties().get("tenant").equals("north")) throw new Exception("wrong message");
+      consumer.acknowledgeCumulative(m.id());
     }
   }
 }
