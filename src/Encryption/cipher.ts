@@ -43,18 +43,23 @@ const nextIv = (): Uint8Array => {
 
 export const seal = (key: KeyObject, plain: Uint8Array): Sealed => {
   const iv = nextIv()
-  const cipher = createCipheriv(algorithm, key, iv, { authTagLength: tagSize })
+  const cipher = createCipheriv(algorithm, key, iv)
   const body = cipher.update(plain)
   cipher.final()
   return { iv, payload: Buffer.concat([body, cipher.getAuthTag()], body.length + tagSize) }
 }
+
+/** V8 keeps a new array of this size in its heap, and would have to allocate other memory for it before Node can read it. */
+const ivOutsideHeap = new Uint8Array(new ArrayBuffer(ivSize))
 
 /** Decrypts a payload. Fails with an explanation if the key is wrong or the bytes were changed. */
 export const open = (key: KeyObject, iv: Uint8Array, payload: Uint8Array): Result.Result<Uint8Array, string> => {
   if (iv.length !== ivSize) return Result.fail(`its IV has ${iv.length} bytes, not ${ivSize}`)
   const end = payload.length - tagSize
   if (end < 0) return Result.fail(`its payload of ${payload.length} bytes is shorter than its tag`)
-  const decipher = createDecipheriv(algorithm, key, iv, { authTagLength: tagSize })
+  ivOutsideHeap.set(iv)
+  const decipher = createDecipheriv(algorithm, key, ivOutsideHeap)
+  // The tag always has its full size, so no `authTagLength` is needed to refuse a shortened one.
   decipher.setAuthTag(payload.subarray(end))
   // No plaintext is returned before the authentication tag has been verified.
   const plain = decipher.update(payload.subarray(0, end))

@@ -150,10 +150,11 @@ describe("payloads", () => {
     }
   )
 
-  it("decryption fails for a wrong key, a short payload or an IV of the wrong length", () => {
+  it("decryption fails for a wrong key, a short payload or tag, or an IV of the wrong length", () => {
     const { iv, payload } = Cipher.seal(key, randomBytes(100))
     assert.include(failure(Cipher.open(Cipher.toKey(Cipher.randomDataKey()), iv, payload)), "tag does not fit")
     assert.include(failure(Cipher.open(key, iv, payload.subarray(0, 15))), "shorter than its tag")
+    assert.include(failure(Cipher.open(key, iv, payload.subarray(0, -4))), "tag does not fit")
     assert.include(failure(Cipher.open(key, iv.subarray(1), payload)), "IV has 11 bytes")
     assert.include(failure(Cipher.open(key, new Uint8Array(0), payload)), "IV has 0 bytes")
   })

@@ -136,22 +136,23 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     isTail: boolean
   ): void {
     const { metadata, payload } = arrived
-    const plain = Result.flatMap(found, ({ dataKey }) =>
-      Result.mapError(
-        Cipher.open(dataKey, metadata.encryptionParam, payload),
-        (why) => new EncryptionError({ message: `the message can't be decrypted: ${why}`, kind: "payload" })
-      ))
+    const plain = found._tag === "Failure"
+      ? found
+      : Cipher.open(found.success.dataKey, metadata.encryptionParam, payload)
     const isHead = !isTail && ChunkAssembly.isChunk(metadata)
-    if (Result.isSuccess(plain) && Result.isSuccess(found)) {
+    if (plain._tag === "Success" && found._tag === "Success") {
       if (isHead) this.broken.delete(messageOf(metadata))
       EncryptionContext.markOpened(metadata, found.success.keys, payload.length)
       this.deps.reader.onEntry({ ...arrived, payload: plain.success })
       this.deps.subscription.recycle(payload)
-    } else if (Result.isFailure(plain)) {
-      if (isHead) this.broken.set(messageOf(metadata), plain.failure)
+    } else if (plain._tag === "Failure") {
+      const error = typeof plain.failure === "string"
+        ? new EncryptionError({ message: `the message can't be decrypted: ${plain.failure}`, kind: "payload" })
+        : plain.failure
+      if (isHead) this.broken.set(messageOf(metadata), error)
       // Never queue a later chunk still encrypted, even with `onFailure: "consume"`. The message's earlier chunks are
       // decrypted, and the mix would be useless.
-      this.fail(arrived, plain.failure, isTail && onFailure === "consume" ? "fail" : onFailure, !isTail)
+      this.fail(arrived, error, isTail && onFailure === "consume" ? "fail" : onFailure, !isTail)
     }
   }
 
@@ -254,9 +255,12 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     keys: ReadonlyArray<EncryptionKeys>
   ): Result.Result<EncryptionContext.Found, EncryptionError> | undefined {
     // Consecutive entries mostly have the same data key, and comparing costs far less than hashing.
-    if (this.latest === undefined || !areSame(this.latest.keys, keys)) this.latest = { keys, id: idOf(keys) }
+    if (this.latest === undefined || !areSame(this.latest.keys, keys)) {
+      this.latest = { keys, id: idOf(keys) }
+      this.known.use(this.latest.id)
+    }
     const { id } = this.latest
-    const found = this.known.use(id)
+    const found = this.known.get(id)
     if (found !== undefined) return Result.succeed(found)
     const failed = this.failures.get(id)
     return failed !== undefined && this.deps.timers.now < failed.until ? Result.fail(failed.error) : undefined
@@ -310,10 +314,12 @@ const outcome: Record<Exclude<OnDecryptionFailure, "fail">, string> = {
 
 /** Whether `idOf` gives the same for both. */
 const areSame = (a: ReadonlyArray<EncryptionKeys>, b: ReadonlyArray<EncryptionKeys>): boolean =>
-  a.length === b.length &&
-  a.every(({ key, metadata, value }, i) =>
-    key === b[i].key && Buffer.compare(value, b[i].value) === 0 && metadata.length === b[i].metadata.length &&
-    metadata.every((pair, k) => pair.key === b[i].metadata[k].key && pair.value === b[i].metadata[k].value)
+  a === b || (
+    a.length === b.length &&
+    a.every(({ key, metadata, value }, i) =>
+      key === b[i].key && Buffer.compare(value, b[i].value) === 0 && metadata.length === b[i].metadata.length &&
+      metadata.every((pair, k) => pair.key === b[i].metadata[k].key && pair.value === b[i].metadata[k].value)
+    )
   )
 
 /**
