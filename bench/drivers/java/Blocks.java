@@ -7,8 +7,8 @@ import java.util.Locale;
  */
 public class Blocks {
   static final double quietShare = 0.05;
-  /** The limits of the warm-up. The first keeps a broker's disk from filling, and the second ends before the benchmark gives up. */
-  static final int mostBlocks = 40, mostSeconds = 180;
+  /** The limits of the warm-up. The time ends before the benchmark gives a driver up. */
+  static int mostBlocks = 40, mostSeconds = 180;
 
   static final long firstBegan = System.nanoTime();
   static long began, cpu, compilerCpu;
