@@ -18,6 +18,7 @@ import { everyWayOfSending } from "../Producer/everyWayOfSending.ts"
 import { admin } from "../pulsar/admin.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { parseVersion } from "../pulsar/versions.ts"
+import { eventually } from "../support/eventually.ts"
 import { because } from "../support/skipping.ts"
 import { aborted, committed, contentOf, outcomeOf, pipeline, valuesOf } from "./support.ts"
 
@@ -70,6 +71,35 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
       yield* java("write")
       assert.deepStrictEqual(beginnings(yield* contentOf(output)), [...expected, "end", ...expected])
     }))
+
+  // With transactions on, a broker keeps the ack sets of Shared and Key_Shared in a second place, which a seek doesn't clear.
+  for (const type of ["exclusive", "keyShared"] as const) {
+    for (const batchIndexAck of [false, true]) {
+      const isLeftOut = type === "keyShared" && batchIndexAck
+      const outcome = isLeftOut ? "leaves out what was acknowledged of it" : "brings it whole"
+      test(`a seek before a half-done batch ${outcome}: ${type}, batchIndexAck ${batchIndexAck}`, () =>
+        Effect.gen(function*() {
+          const options = { topic: textTopic(), subscription: "s", type, batchIndexAck }
+          const producer = yield* Producer.make({ topic: options.topic, batching: { mixKeys: true } })
+          yield* Effect.scoped(Effect.gen(function*() {
+            const consumer = yield* Consumer.make(options)
+            yield* producer.sendAll(["done", "held"], (key) => ({ key }))
+            yield* producer.send("later", { key: "done" })
+            const handled = new Set<string>()
+            yield* Effect.forkScoped(
+              consumer.run(({ value }) => value === "held" ? Effect.fail("no") : Effect.succeed(handled.add(value)))
+            )
+            yield* eventually("the other key is handled", () => handled.has("later"))
+          }))
+          const consumer = yield* Consumer.make(options)
+          yield* consumer.seek("earliest")
+          const replayed = yield* Stream.runCollect(
+            Stream.takeUntil(Stream.map(consumer.messages, ({ value }) => value), (value) => value === "later")
+          )
+          assert.deepStrictEqual(replayed, isLeftOut ? ["held", "later"] : ["done", "held", "later"])
+        }))
+    }
+  }
 
   // Only this version makes the client search by the backlog, and quick unloads can stall the transactions of later ones.
   if (version === "2.10.5") {

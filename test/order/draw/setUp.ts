@@ -133,7 +133,9 @@ export const setUpOf = (seed: number, limits: Limits) => {
     : undefined
   const onFailure = hasOptions ? oneOf(undefined, "deadLetter", "ack") : undefined
   const ignoresInterruption = hasOptions && oneIn(5)
-  const batchIndexAck = oneIn(family === "mixed" ? 12 : 4)
+  // On a real broker with transactions, a seek of these types leaves out what `batchIndexAck` has acknowledged. The manual says so.
+  const seekKeepsAckSets = isReal && subscription.seeks > 0 && (type === "shared" || type === "keyShared")
+  const batchIndexAck = oneIn(family === "mixed" ? 12 : 4) && !seekKeepsAckSets
   const needsAckSets = batchIndexAck || loop === "runTransactions"
   const ackSets = limits.ackSets ?? (needsAckSets ? undefined : oneIn(6) ? "stored" : oneOf("ignored", "forgotten"))
   // The manual promises no order for mixed batches on Key_Shared, or if an unload forgets the ack sets of `batchIndexAck`.
