@@ -174,6 +174,18 @@ describe("decryption in a consumer", () => {
       }))
   }
 
+  it.effect("a handler that wipes a wrapped key changes it for no other consumer", () =>
+    Effect.gen(function*() {
+      const { consume, sealed } = yield* begin()
+      sealed.put("1")
+      for (const subscription of ["first", "second"]) {
+        const consumer = yield* consume({ subscription, initialPosition: "earliest", encryption: { keys } })
+        const { value } = (yield* consumer.receive).encryption!.keys[0]
+        assert.isTrue(value.some((byte) => byte !== 0))
+        value.fill(0)
+      }
+    }))
+
   it.effect("entries that arrive during a key fetch wait for it, keeping order and flow control", () =>
     Effect.gen(function*() {
       const { broker, consume, plain, sealed } = yield* begin()
