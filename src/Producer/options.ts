@@ -227,7 +227,10 @@ export type Options<A, Read = A> = SendingOptions & {
    * that mode.
    */
   readonly accessMode?: "shared" | "exclusive" | "waitForExclusive" | "exclusiveWithFencing" | undefined
-  /** The compression of payloads. A value of 256 KiB or more joins no batch, and is compressed on another thread. Default `"none"`. */
+  /**
+   * The compression of payloads. Default `"none"`. A batch of 256 KiB or more is compressed on another thread, also if it has one message.
+   * So is an unbatched value of 1 MiB or more. That one gets its queue slot only afterwards, so an interruption can withdraw it and later sends.
+   */
   readonly compression?: Compression.CompressionType | undefined
   /** End-to-end encryption. Default: none. */
   readonly encryption?: Encryption.ProducerOptions | undefined

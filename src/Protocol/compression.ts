@@ -265,9 +265,6 @@ export const missing = (type: CompressionType): string | undefined => algorithms
  */
 export const compress = (type: CompressionType, bytes: Uint8Array): Uint8Array => algorithms[type].compress(bytes)
 
-/** Payloads of at least this size are compressed on the thread pool. With zlib, each would block the event loop for some 15 ms. */
-export const asyncBytes = 256 * 1024
-
 /**
  * Compresses on libuv's thread pool, for payloads that would block the event loop. The bytes must not change until it
  * is done. An interruption ends only the wait, not the work.

@@ -5,7 +5,7 @@ import type { DataKey } from "../../Encryption/dataKey.ts"
 import type * as PulsarError from "../../PulsarError.ts"
 import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
 import { type BatchCollector, BatchContainer, haveSameKey, KeyedBatches, type TakenBatch } from "../batch.ts"
-import { encodedSize } from "../entryWriter.ts"
+import { encodedSize, type Entry } from "../entryWriter.ts"
 import {
   type Fields,
   type Item,
@@ -21,6 +21,7 @@ import type { Deps, SendState } from "./state.ts"
 interface Pipeline {
   run(): void
   guard(step: () => void): void
+  compress(entry: Entry): void
 }
 
 export class OpenBatch {
@@ -131,7 +132,11 @@ export class OpenBatch {
   }
 
   private write(batches: ReadonlyArray<TakenBatch>): void {
-    for (const taken of batches) this.state.pending.push(this.deps.entries.batchEntry(taken, this.dataKey))
+    for (const taken of batches) {
+      const entry = this.deps.entries.batchEntry(taken, this.dataKey)
+      this.state.pending.push(entry)
+      if (entry.awaitsCompression === true) this.pipeline.compress(entry)
+    }
   }
 
   fail(error: PulsarError.PulsarError): void {

@@ -69,8 +69,6 @@ export interface Item {
    * For a message that is sent unbatched, its payload size before compression. Undefined for a message that is batched.
    */
   readonly alone: number | undefined
-  /** Set for an unbatched message that fits into one entry only without its compression. */
-  readonly isUncompressed?: true | undefined
   /** The source of a streamed message. Such a message is not batched, and its `payload` is empty. */
   readonly source?: ByteStreamSource | undefined
 }

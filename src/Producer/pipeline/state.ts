@@ -38,6 +38,8 @@ export interface Deps {
    */
   readonly write: (frame: Frame.EntryFrame, isTransactional: boolean) => boolean
   readonly gatheredWrites?: GatheredWrites | undefined
+  /** Compresses on the thread pool, and then calls back, without bytes if that has failed. */
+  readonly compress: (bytes: Uint8Array, onDone: (compressed: Uint8Array | undefined) => void) => void
   /** Explains why a send has probably had no receipt since the given time. */
   readonly whyNoReceipt: (since: number) => string
   /** Calls back once, at the latest when the batch delay is over. */
@@ -75,7 +77,7 @@ export class SendState {
     this.transactional = transactional
     this.limits = new SendLimits(settings, budget, run)
     this.pauses = new UploadPauses(Duration.toMillis(settings.sendTimeout))
-    const writeEntry = (entry: Entry) => transactional.write(entry, write)
+    const writeEntry = (entry: Entry) => entry.awaitsCompression !== true && transactional.write(entry, write)
     this.pending = new UnconfirmedEntries((entry) =>
       entry.unbatched?.isChunked === true ? this.pauses.write(entry, now(), writeEntry) : writeEntry(entry)
     )
