@@ -142,6 +142,19 @@ describe(`scope: "topic"`, () => {
       same(run.calls.filter(({ hasFailed }) => hasFailed).map(({ values }) => values.length), [9, 3])
     }))
 
+  it.effect("frees a healthy topic whose only key pauses with the many keys of a topic that is down", () =>
+    Effect.gen(function*() {
+      const { consume, send } = yield* tenants(["down", "b"])
+      send(...keysOf("down", 10), ...keysOf("b", 1))
+      const consumer = yield* consume()
+      yield* after(100)
+      const run = yield* start(consumer, "runBatches", (value) => tenantOf(value) === "down" ? "503" : undefined, {
+        onFailure: () => ({ retryAfter: "1 second" })
+      })
+      yield* after(60_000, 60)
+      same(run.done(), keysOf("b", 1))
+    }))
+
   it.effect("doesn't pause them because one topic of the group has asked for something else", () =>
     Effect.gen(function*() {
       const { consume, send } = yield* tenants(["down", "b", "other"])
