@@ -8,4 +8,7 @@ const rare = 3356
 /** In these, a reader reconnects with queued messages, and goes back for the first chunks of later ones. */
 const rereading = [844, 4660]
 
-for (const seed of new Set([...seeds(count), rare, ...rereading])) check("history", seed, historyOf)
+/** In this one, uploads go on after their streams have expired, which must not count as an attempt. */
+const resumed = 40_195_855
+
+for (const seed of new Set([...seeds(count), rare, ...rereading, resumed])) check("history", seed, historyOf)

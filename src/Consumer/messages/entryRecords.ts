@@ -79,6 +79,8 @@ export class EntryRecords implements Recording {
   countAttempt(received: DeliveredEntry, batchIndex: number): void {
     const { deliversSealed, isCountedByBroker, isPersistent } = this.deps
     if (!isPersistent || !isStillOurs(received.standing) || (received.isSealed && !deliversSealed)) return
+    // A handler had no chance with a stream that has broken off, as in a long pause of its upload.
+    if (received.streamed?.isLost === true) return
     if (isCountedByBroker && this.find(received)?.counts === undefined && !received.isRetriedHere(batchIndex)) return
     this.count(this.open(received), batchIndex, received.epoch, received.countOf(batchIndex))
   }
