@@ -3,6 +3,7 @@
  */
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Layer, Metric, Random, Scope, Stream } from "effect"
+import { getHeapCodeStatistics } from "node:v8"
 import { Consumer, NodeTransport, Producer, PulsarAdmin, PulsarClient, Reader } from "../../src/index.ts"
 import { eventually } from "../support/eventually.ts"
 import { heldMemory } from "../support/memory.ts"
@@ -12,6 +13,12 @@ import { assertWhole, byKey, cutConnection, keyed, scalableTopic, type Suite, te
 
 export const minutes = Number(process.env["SCALABLE_MINUTES"] ?? 10)
 export const seed = process.env["SCALABLE_SEED"] ?? "1"
+
+/** V8 goes on compiling for hundreds of changes, which takes about 3 MB. */
+const compiledBytes = () => {
+  const { bytecode_and_metadata_size, code_and_metadata_size } = getHeapCodeStatistics()
+  return bytecode_and_metadata_size + code_and_metadata_size
+}
 
 /** Splits or merges, so that the topic has up to six active segments. */
 export const changeAtRandom = Effect.fnUntraced(function*(broker: ScalableBroker, topic: string) {
@@ -125,7 +132,7 @@ export const soak: Suite = (title, getBroker) =>
             }
             assert.isFalse(yield* reader.hasNext)
             return {
-              heap: heldMemory().heap,
+              heap: heldMemory().heap - compiledBytes(),
               series: (yield* Metric.snapshot).filter(({ id }) => id !== "pulsar_warnings")
                 .map(({ attributes, id }) => `${id} ${JSON.stringify(attributes)}`)
             }
@@ -136,7 +143,7 @@ export const soak: Suite = (title, getBroker) =>
           console.log({ heap: [early.heap, late.heap], series: [early.series.length, late.series.length] })
           assert.sameMembers(late.series, early.series)
           // A session that stayed would take over 15 kB, and there were about 2,700. The four layouts rightly have the 700 segments
-          // that the broker has not pruned yet, and compiled code accounts for the rest.
+          // that the broker has not pruned yet.
           assert.isBelow(late.heap - early.heap, 3_000_000)
         }, Random.withSeed(seed)))
     )
