@@ -1,5 +1,5 @@
 /**
- * Measures what Node and Effect cost for a workload without this client and without a socket. RESULTS.md has the commands.
+ * Measures what Node and Effect cost for a workload without this client and without a socket. README.md has the commands.
  */
 import "effect/Config"
 import * as Effect from "effect/Effect"
