@@ -28,7 +28,7 @@ const write = (checkout: string, name: string, program: string): string => {
 /** The rows of one checkout. `suffix` ends their labels. */
 const programsOf = async (checkout: string, suffix: string, esbuild: string): Promise<ReadonlyArray<Client>> => {
   const folder = join(write(checkout, "main.ts", ownProgram), "..")
-  const [bundling] = /(?<=^npx esbuild)[^`]*/m.exec(readFileSync(join(checkout, "docs/install.md"), "utf8"))!
+  const [bundling] = /(?<=^npx esbuild)[^`]*/m.exec(readFileSync(join(checkout, "docs/getting-started.md"), "utf8"))!
   // Without its own tsconfig.json, esbuild would follow the checkout's to the sources.
   writeFileSync(join(folder, "tsconfig.json"), "{}")
   await run("sh", ["-c", `"$0" ${bundling}`, esbuild], { cwd: folder })

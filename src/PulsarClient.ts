@@ -159,7 +159,7 @@ export interface Options {
    * Shared consumer's search for chunks in a backlog, such as one of delayed messages.
    *
    * No message is lost, but some stalls then last until a reconnect or an unload, without a warning. See
-   * docs/broker-load.md#without-idle-checks. Keep the default for chunks on a Shared subscription.
+   * docs/broker-issues.md#without-idle-checks. Keep the default for chunks on a Shared subscription.
    *
    * These stalls then go unnoticed:
    *

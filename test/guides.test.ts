@@ -45,7 +45,7 @@ describe.each(apis)("the guides' programs with $api", { timeout: 60_000 }, ({ ap
 
   it("Deploying serves its readiness and its metrics, and stops at SIGTERM", async () => {
     const { variables } = await brokerWith(["a book"])
-    const worker = startProgram(programOf("deploying", api), { ...variables, PULSAR_TOKEN: "token", PORT: "0" })
+    const worker = startProgram(programOf("observing", api), { ...variables, PULSAR_TOKEN: "token", PORT: "0" })
     const port = await worker.printed(/(?<=http:\/\/127\.0\.0\.1:|port: )\d+/)
     await worker.printed(/charging for a book/)
     assert.strictEqual((await fetch(`http://127.0.0.1:${port}/ready`)).status, 200)

@@ -3,17 +3,20 @@
  * empty heading is the page's introduction. The site's build fails for a section that doesn't exist.
  */
 export const keywords = {
-  "Install": {
-    "": "npm pnpm yarn",
-    "Runtimes": "node version bun deno supported"
-  },
   "Getting started": {
     "": "quickstart tutorial hello example",
     "Topics, subscriptions and partitions": "group subscription type shared exclusive fanout scale instances name",
     "Getting a broker": "local docker standalone development testcontainers",
-    "A worker": "layer provide dependency injection singleton reuse"
+    "A worker": "layer provide dependency injection singleton reuse",
+    "Install": "npm pnpm yarn",
+    "Runtimes": "node version bun deno supported"
   },
-  "Connecting": { "": "layer url env environment variables config bootstrap servers hosts" },
+  "Connecting": {
+    "": "layer url env environment variables config bootstrap servers hosts",
+    "What reconnects": "connection lost automatic resilience",
+    "Client options": "keepalive heartbeat timeout",
+    "Several clusters": "geo replication region disaster recovery backup"
+  },
   "Sending": {
     "Send many messages": "bulk throughput fire forget",
     "Keys and order": "partition",
@@ -37,9 +40,7 @@ export const keywords = {
   "Consumer reference": {
     "Options": "temporary ephemeral durable",
     "Acknowledging": "cumulative",
-    "Flow control": "prefetch memory queue buffer backpressure pause resume throttle"
-  },
-  "Subscriptions": {
+    "Flow control": "prefetch memory queue buffer backpressure pause resume throttle",
     "Several topics": "regex wildcard",
     "Key_Shared": "rebalance sticky hash",
     "Seek": "reset cursor offset",
@@ -50,7 +51,7 @@ export const keywords = {
     "Dead letters": "queue poison",
     "Resend dead letters": "redrive replay dlq"
   },
-  "Rebuild a read model": { "": "replay reprocess projection backfill" },
+  "Recipes": { "Rebuild a read model": "replay reprocess projection backfill" },
   "Readers and table views": {
     "Where to begin": "serialize store id",
     "Table views": "compacted compaction latest tombstone ktable"
@@ -66,20 +67,18 @@ export const keywords = {
     "Reasons": "permission denied unauthorized refused econnrefused found busy"
   },
   "Guarantees": { "": "at least once delivery semantics" },
-  "Resilience": {
-    "What reconnects": "connection lost automatic",
-    "Time limits": "keepalive heartbeat connection"
-  },
-  "Deploying": {
+  "Deploying and observing": {
     "Health": "health check readiness liveness probe kubernetes status",
-    "Stop and replace a worker": "rolling restart"
+    "Stop and replace a worker": "rolling restart",
+    "Log": "logger",
+    "Metrics": "prometheus grafana",
+    "Tracing": "opentelemetry otel spans"
   },
   "Security": {
     "TLS": "mtls mutual",
     "Authentication": "password token refresh rotate",
     "OAuth 2": "oauth2 oidc credentials"
   },
-  "Observing": { "Log": "logger", "Metrics": "prometheus grafana", "Tracing": "opentelemetry otel spans" },
   "Operations": {
     "": "troubleshooting stats",
     "A backlog grows": "lag behind slow",
@@ -93,6 +92,5 @@ export const keywords = {
   "Command line": { "": "cli" },
   "Transactions": { "": "atomic commit" },
   "Coming from another client": { "": "migrate", "From kafkajs": "kafka" },
-  "Several clusters": { "": "geo replication region disaster recovery backup" },
   "Promises: without Effect": { "": "async await plain node javascript express nestjs" }
 }

@@ -102,7 +102,7 @@ const missingPackage = (type: "lz4" | "snappy"): string | undefined =>
     undefined :
     `compression "${type}" needs the npm package ${packages[type]} with its binary ` +
     `for ${process.platform}-${process.arch}, which is not installed beside this code. A bundle or the standalone output of Next.js ` +
-    `leaves it out (see docs/install.md), and so does --omit=optional; "zlib" and "zstd" need none`
+    `leaves it out (see docs/getting-started.md#bundles), and so does --omit=optional; "zlib" and "zstd" need none`
 
 /** lz4-napi prefixes the block with its uncompressed size in four bytes. Pulsar sends the block without that prefix. */
 const lz4Prefix = 4

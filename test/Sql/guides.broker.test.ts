@@ -100,9 +100,9 @@ besidePostgres("the guides", ({ broker, test }) => {
 
   test("a read model is rebuilt in place, and beside the old table", function*(sql, url) {
     const { command, launch, name } = withTopic("payments", url)
-    const [retain] = stepsOf("replay", "Before you start", "sh")
-    const [readOldest, reset, stats] = stepsOf("replay", "Rebuild in place", "sh")
-    const [empty] = stepsOf("replay", "Rebuild in place", "sql")
+    const [retain] = stepsOf("recipes", "Before you start", "sh")
+    const [readOldest, reset, stats] = stepsOf("recipes", "Rebuild in place", "sh")
+    const [empty] = stepsOf("recipes", "Rebuild in place", "sql")
     const totalsOf = (table: string) => sql`SELECT cents FROM ${sql(table)} ORDER BY customer`.values
     const caughtUp = (subscription: string) =>
       until(
@@ -116,7 +116,7 @@ besidePostgres("the guides", ({ broker, test }) => {
     const payments = [["1", "a", 100], ["2", "b", 20], ["3", "a", 3], ["1", "a", 100]] as const
     for (const [id, customer, cents] of payments) yield* producer.send({ id, customer, cents }, { key: customer })
 
-    const program = programOf("replay", "Effect")
+    const program = stepsOf("recipes", "Rebuild a read model", "ts")[0]
     const withBug = launch(program.replace("totals.cents + ", ""))
     yield* caughtUp("totals")
     assert.deepStrictEqual(yield* totalsOf("totals"), [[3], [20]])
@@ -140,8 +140,8 @@ besidePostgres("the guides", ({ broker, test }) => {
     launch(program.replaceAll("totals", "totals_v2"))
     yield* caughtUp("totals_v2")
     yield* mended.stop
-    yield* command(stepsOf("replay", "Rebuild beside the old table", "sh")[0])
-    yield* execute(sql, stepsOf("replay", "Rebuild beside the old table", "sql")[0])
+    yield* command(stepsOf("recipes", "Rebuild beside the old table", "sh")[0])
+    yield* execute(sql, stepsOf("recipes", "Rebuild beside the old table", "sql")[0])
     assert.deepStrictEqual(yield* totalsOf("totals_v2"), [[103], [20]])
     assert.deepStrictEqual(yield* sql`SELECT DISTINCT name FROM pulsar_inbox`.values, [["totals_v2"]])
   })

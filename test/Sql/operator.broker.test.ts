@@ -196,7 +196,7 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
     test(
       "wakes the relay of another process with the manual's recipe, also after a lost connection",
       function*(sql, url) {
-        const blocks = readFileSync(join(root, "docs/database-reference.md"), "utf8").split(/^```(?:ts)?\n/m)
+        const blocks = readFileSync(join(root, "docs/database.md"), "utf8").split(/^```(?:ts)?\n/m)
         const file = join(root, ".cache/wakeOn/recipe.ts")
         mkdirSync(join(file, ".."), { recursive: true })
         writeFileSync(file, blocks.find((block) => block.includes("pg.listen("))!)

@@ -90,7 +90,7 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
       Effect.flatMap(payload!.length % 3 === 0 ? Effect.sleep(40) : Effect.void, () => {
         if (failsIn-- === 0) return Effect.fail("failed" as const)
         ledger.delivered(topicName, "s", payload!)
-        // An unload looks like a reset, which brings back the acknowledged parts of a batch (docs/resilience.md).
+        // An unload looks like a reset, which brings back the acknowledged parts of a batch (docs/connecting.md).
         const mayRepeat = messageId.batchIndex >= 0 && publishTime <= unloadedAt
         // A Stream may hold two deliveries of a message, or be interrupted between handler and acknowledgement.
         if (type === "exclusive" && worker === "run" && !mayRepeat && !steps.some(({ act }) => act === "interrupt")) {

@@ -44,7 +44,8 @@ const read = (...path: ReadonlyArray<string>) => readFileSync(join(...path), "ut
 const oldest = (range: string) => range.replace(/^\D+/, "")
 
 /** The manual's command that begins with these words. */
-const documented = (words: string) => new RegExp(`^${words}[^\`]*`, "m").exec(read(root, "docs/install.md"))![0].trim()
+const documented = (words: string) =>
+  new RegExp(`^${words}[^\`]*`, "m").exec(read(root, "docs/getting-started.md"))![0].trim()
 
 /** Runs a command of the manual, whose `npx` would look for the tool in the application. */
 const runDocumented = (folder: string, command: string) =>

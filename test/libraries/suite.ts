@@ -1,5 +1,5 @@
 /**
- * Runs the code of docs/promises-production.md with the real libraries, in a copy of the folder `application`.
+ * Runs the code of docs/promises.md with the real libraries, in a copy of the folder `application`.
  *
  * The package is built from a clone of the last commit that has Windows line ends.
  *
@@ -64,7 +64,7 @@ besidePostgres("common set-ups", ({ broker, postgres }) => {
 
     cpSync(join(import.meta.dirname, "application"), application, { recursive: true })
     writeFileSync(join(application, "package.json"), JSON.stringify({ type: "module" }))
-    const page = readFileSync(join(root, "docs/promises-production.md"), "utf8")
+    const page = readFileSync(join(root, "docs/promises.md"), "utf8")
       .split("\n## Database libraries")[1].replace(`"orders"`, `"${topic.name}"`)
     for (const [, name, code] of page.matchAll(/^```[jt]s (\S+)\n([^]*?)^```$/gm)) {
       mkdirSync(dirname(join(application, name)), { recursive: true })

@@ -143,7 +143,7 @@ describe.skipIf(isSkipped)("the site", { timeout: 300_000 }, () => {
   it("has no label twice in the sidebar", async () => {
     await open("index.html")
     const labels = await page.locator("nav.manual a").allTextContents()
-    assert.include(labels, "Redelivery")
+    assert.include(labels, "Failures")
     assert.deepStrictEqual(labels, [...new Set(labels)])
   })
 

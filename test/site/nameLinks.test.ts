@@ -43,7 +43,7 @@ describe("a name in a page", () => {
     ["Errors", "`yield* consumer.run(handler)`", "Consumer.Consumer.run"],
     ["Errors", "`Producer.Producer` and `Options`", "Producer.Producer Producer.Options"],
     ["Errors", "<h2>Without Effect</h2>`consumer.run`", "promises.Consumer.run"],
-    ["Promises in production", "`run`", "promises.Consumer.run"],
+    ["Promises: without Effect", "`run`", "promises.Consumer.run"],
     ["Consuming", "`receiverQueueSize`", "Consumer.Options.receiverQueueSize"],
     ["Consuming", "a reader's `receiverQueueSize`", "Reader.Options.receiverQueueSize"],
     ["Consuming", "the option `deadLetter`", "Consumer.Options.deadLetter"],

@@ -21,9 +21,15 @@ const blocksOf = (text: string, language: string) =>
 export const programOf = (page: string, api: typeof apis[number]["api"]): string =>
   blocksOf(textOf(page), "ts").find((code) => code.includes("effect-pulsar/promises") === (api === "promises"))!
 
+/** The text under a heading, with its subsections. */
+const sectionOf = (page: string, heading: string): string => {
+  const [, level, rest] = textOf(page).split(new RegExp(`^(##+) ${heading}$`, "m"))
+  return rest.split(new RegExp(`^#{2,${level.length}} `, "m"))[0]
+}
+
 /** The blocks of one language under a heading. */
 export const stepsOf = (page: string, heading: string, language: "sh" | "sql" | "ts"): Array<string> =>
-  blocksOf(textOf(page).split(`\n## ${heading}\n`)[1].split("\n## ")[0], language).map((code) => code.trim())
+  blocksOf(sectionOf(page, heading), language).map((code) => code.trim())
 
 /** Runs a program against the sources, until it is stopped or the test ends. */
 export const startProgram = (code: string, variables: Readonly<Record<string, string>>) => {

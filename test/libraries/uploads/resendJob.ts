@@ -1,4 +1,4 @@
-/** The resend job of docs/redelivery-reference.md, beside a worker that meets a cancelled upload and its repetition. */
+/** The resend job of docs/consumer-reference.md, beside a worker that meets a cancelled upload and its repetition. */
 import { assert, it } from "@effect/vitest"
 import { Effect, Layer, type Scope, Stream } from "effect"
 import { randomUUID } from "node:crypto"
@@ -16,7 +16,7 @@ type Job = (
 ) => Effect.Effect<void, unknown, PulsarClient.PulsarClient | Scope.Scope>
 
 const loadJob = async (): Promise<Job> => {
-  const [job] = /^const resend = [^]*?^\}\)$/m.exec(readFileSync(join(root, "docs/redelivery-reference.md"), "utf8"))!
+  const [job] = /^const resend = [^]*?^\}\)$/m.exec(readFileSync(join(root, "docs/consumer-reference.md"), "utf8"))!
   const imports =
     `import { Effect, Stream } from "effect"\nimport { Codec, Consumer, Producer, Topic } from "../../src/index.ts"`
   writeFileSync(join(home, "resend.ts"), `${imports}\nexport ${job}`)
