@@ -27,12 +27,4 @@ export const bounds: ReadonlyArray<Bound> = [
 export const expectedFailures: ReadonlyArray<ExpectedFailure> = []
 
 /** A release empties this list. */
-export const accepted: ReadonlyArray<AcceptedDifference> = [
-  // The pauses of `retry` slow the whole topic again, as they did before that release.
-  {
-    cells: ["retrying/deadTarget"],
-    count: "waiting",
-    upTo: 400,
-    upgradeStep: "raise `concurrency`, or return `{ retryAfter }` from `onFailure` in place of `retry`"
-  }
-]
+export const accepted: ReadonlyArray<AcceptedDifference> = []

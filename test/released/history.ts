@@ -18,7 +18,8 @@ export const releases = [
   "fb49be1b",
   "ba994cd8",
   "aa04f8c2",
-  "6ca7d724"
+  "6ca7d724",
+  "8a2b87d2"
 ] as const
 
 export type Release = typeof releases[number]

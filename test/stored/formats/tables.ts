@@ -7,7 +7,7 @@ import assert from "node:assert/strict"
 import { hash, randomUUID } from "node:crypto"
 import * as Content from "../../../src/ClaimCheck/content.ts"
 import * as Framing from "../../../src/ClaimCheck/framing.ts"
-import { Consumer } from "../../../src/index.ts"
+import { Codec, Consumer } from "../../../src/index.ts"
 import * as SqlInbox from "../../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../../src/SqlOutbox.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
@@ -16,7 +16,7 @@ import { receiveSamples, sampleTopic, sendSamples } from "../../Sql/samples.ts"
 import { database, running } from "../../Sql/support.ts"
 import { isMissing } from "../../support/skipping.ts"
 import { format } from "../sample.ts"
-import { name, textOf } from "../topics.ts"
+import { entriesOf, name, reading, subscribeTo, textOf, writing } from "../topics.ts"
 
 const inDatabase = <A, E, R>(program: Effect.Effect<A, E, R>) =>
   Effect.flatMap(
@@ -132,7 +132,48 @@ const topicsAndPayloads = format({
     }))
 })
 
+/** An inbox saves the id of a copy, which the copy has in its properties. `id` is the inbox's option. */
+const copies = (properties: Readonly<Record<string, string>>, id?: SqlInbox.Options<string>["id"]) => {
+  const options = { name: "n", keep: Infinity, id }
+  return format({
+    since: "8a2b87d2",
+    skip,
+    write: (build) =>
+      inDatabase(Effect.gen(function*() {
+        const module = yield* build.load<typeof SqlInbox>("SqlInbox")
+        const inbox = yield* module.make(options)
+        const entries = yield* writing(build, function*(broker) {
+          const topic = build.Topic.make(name, { codec: build.Codec.withoutSchema(build.Codec.string) })
+          const consumer = yield* build.Consumer.make({ topic, subscription: "s" })
+          const producer = yield* build.Producer.make({ topic, name: "p", batching: false })
+          yield* producer.send("payment", { properties })
+          const postpone = inbox.once((message) => producer.send(message.value, build.Consumer.sentWith(message)))
+          yield* Effect.replicateEffect(Effect.flatMap(consumer.receive, postpone), 2)
+          return entriesOf(broker)
+        })
+        return { entries, table: yield* dump("pulsar_inbox", module.createTableSql()) }
+      })),
+    open: ({ entries, table }) =>
+      inDatabase(Effect.gen(function*() {
+        yield* restore(table)
+        const inbox = yield* SqlInbox.make(options)
+        const labels = ["the original", "its copy", "the copy's copy", "a duplicate of that"]
+        const messages = yield* reading(function*(broker) {
+          const consumer = yield* subscribeTo(broker, [...entries, entries[2]], Codec.withoutSchema(Codec.string))
+          return yield* Effect.replicateEffect(consumer.receive, labels.length)
+        })
+        const fresh: Array<string> = []
+        for (const [i, message] of messages.entries()) {
+          yield* inbox.once(() => Effect.sync(() => fresh.push(labels[i])))(message)
+        }
+        assert.deepEqual(fresh, ["the copy's copy"])
+      }))
+  })
+}
+
 export const tables = {
   "an outbox and an inbox": outboxAndInbox,
-  "an inbox's rows for topics and payloads": topicsAndPayloads
+  "an inbox's rows for topics and payloads": topicsAndPayloads,
+  "an inbox's copies of a message from an outbox": copies({ OUTBOX_ID: "1" }),
+  "an inbox's copies of a message with an id of its own": copies({ payment: "1" }, (it) => it.properties["payment"])
 }
