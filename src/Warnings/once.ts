@@ -7,7 +7,7 @@ import { BoundedMap } from "../internal/boundedMap.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Code } from "./codes.ts"
 import { OpenCount } from "./leftOpen.ts"
-import { logWarning, Silenced } from "./log.ts"
+import { logLazily, logWarning, Silenced } from "./log.ts"
 
 /** The most warnings, and the most partitions, that a client remembers. */
 const maxRemembered = 10_000
@@ -43,6 +43,11 @@ export class Once {
   warn(code: Code, part: string, text: string): void {
     if (!this.dismiss(code)) return
     Effect.runForkWith(this.context)(logWarning(code, part, `${TopicName.baseOf(part)}: ${text}`))
+  }
+
+  /** Logs a line at the level info in place of that warning, where a healthy program can explain the signs. */
+  inform(code: Code, part: string, text: string): void {
+    if (this.dismiss(code)) Effect.runForkWith(this.context)(logLazily("Info", `${TopicName.baseOf(part)}: ${text}`))
   }
 
   /** Rules out later warnings with this code. Returns false if they were ruled out already. */

@@ -243,6 +243,28 @@ describe("traps of a consumer", () => {
     yield* Consumer.make({ topic, subscription, initialPosition: isWrong ? undefined : "latest" })
   })
 
+  for (const type of ["shared", "exclusive"] as const) {
+    it.effect(
+      `own_messages_skipped: not if a peer on ${type} may have handled them`,
+      program(function*(log, broker) {
+        const subscribe = Consumer.make({ topic, subscription, type })
+        yield* Effect.scoped(Effect.gen(function*() {
+          const peerClient = yield* Effect.provide(
+            PulsarClient.make({ serviceUrl: broker.serviceUrl }),
+            TestBroker.layerTransport(broker)
+          )
+          const peer = yield* Effect.provideService(subscribe, PulsarClient.PulsarClient, peerClient)
+          yield* (yield* Producer.make({ topic })).send("a")
+          yield* peer.ack(yield* peer.receive)
+          if (type === "exclusive") yield* Effect.flip(subscribe)
+        }))
+        yield* subscribe
+        const infos = log.infos.filter((text) => text.includes("begins after"))
+        assert.deepStrictEqual([log.codes(), infos.length], [[], type === "shared" ? 1 : 0])
+      })
+    )
+  }
+
   it.effect(
     "own_messages_skipped: not for a subscription that has handled them",
     program(function*(log) {

@@ -17,17 +17,21 @@ export interface Line {
 export interface Log {
   readonly lines: ReadonlyArray<Line>
   readonly codes: () => ReadonlyArray<unknown>
+  /** The texts at the level info, which `lines` leaves out. */
+  readonly infos: ReadonlyArray<string>
 }
 
 /** Runs a test with its own log, metrics and recent warnings. */
 export const logged = <A, E, R>(test: (log: Log) => Effect.Effect<A, E, R>) =>
   Effect.suspend(() => {
     const lines: Array<Line> = []
+    const infos: Array<string> = []
     const logger = Logger.make(({ fiber, logLevel: level, message }) => {
       const code = fiber.getRef(References.CurrentLogAnnotations)[Warnings.annotation]
-      if (level !== "Info") lines.push({ code, level, text: String(message) })
+      if (level === "Info") infos.push(String(message))
+      else lines.push({ code, level, text: String(message) })
     })
-    return test({ lines, codes: () => lines.map(({ code }) => code) }).pipe(
+    return test({ infos, lines, codes: () => lines.map(({ code }) => code) }).pipe(
       Effect.provideService(References.CurrentLoggers, new Set([logger])),
       Effect.provideService(Recent, new Map()),
       ownRegistry

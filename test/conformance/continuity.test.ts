@@ -25,7 +25,7 @@ beforeAll(async () => {
 afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 
 continuity("continuity on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
-deletions("deletions on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
+deletions("deletions on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!), true)
 beyondEnd("ids beyond the end on the TestBroker", () => ofTestBroker(broker))
 nonDurable("non-durable redelivery on the TestBroker", () => ofTestBroker(broker))
 ledgerEnds("ledger ends on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))

@@ -2,7 +2,7 @@
 import type * as Cause from "effect/Cause"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { Code } from "../../Warnings/codes.ts"
-import { logWarning } from "../../Warnings/log.ts"
+import { logLazily, logWarning } from "../../Warnings/log.ts"
 import type { Settings } from "../settings.ts"
 
 export abstract class Component<Deps> {
@@ -19,6 +19,11 @@ export abstract class Component<Deps> {
   protected warn(code: Code, text: string, ...cause: [] | [Cause.Cause<unknown>]): void {
     const { topic } = this.settings
     this.deps.runFork(logWarning(code, topic, `${topic}: ${text}`, ...cause))
+  }
+
+  /** Logs a line at the level info, for an event that a healthy program can see too. */
+  protected inform(text: string): void {
+    this.deps.runFork(logLazily("Info", `${this.settings.topic}: ${text}`))
   }
 
   /** Warns, once for each subject, that this component goes on without evidence. It is for a broker that answers other requests. */

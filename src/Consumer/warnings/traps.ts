@@ -38,21 +38,25 @@ export class ReceiveTraps {
 
   /** Called when the consumer has subscribed. `skipped` has the partitions whose stored messages it begins after. */
   onOpened(skipped: ReadonlyArray<string>): void {
-    const { initialPosition, readCompacted, startAfter, subscription } = this.options
+    const { initialPosition, readCompacted, startAfter, subscription, type } = this.options
     const { isReader, once, selection, sentTo } = this.deps
     if (isReader) return
     if (readCompacted && !selection.isPersistent) this.onNotStored(selection.name, "readCompacted")
     const sent = skipped.find((topic) => sentTo.has(topic))
     if (initialPosition === undefined && startAfter === undefined && sent !== undefined) {
-      once.warn(
-        "own_messages_skipped",
-        sent,
-        `subscription ${subscription} begins after the messages that this client has sent, so if it is new it never gets ` +
-          `them; make the consumer before you send, or set initialPosition: "earliest"`
-      )
+      const begins = `subscription ${subscription} begins after the messages that this client has sent`
+      const ifNew =
+        `if it is new it never gets them; make the consumer before you send, or set initialPosition: "earliest"`
+      if (type === "exclusive") once.warn("own_messages_skipped", sent, `${begins}, so ${ifNew}`)
+      else once.inform("own_messages_skipped", sent, `${begins}; another consumer may have handled them, but ${ifNew}`)
     }
     // Later consumers of the subscription find it at the end because this one has acknowledged everything.
     once.dismiss("own_messages_skipped")
+  }
+
+  /** Called when a subscribe is refused, because another consumer has the subscription. So that is not new. */
+  onTaken(): void {
+    this.deps.once.dismiss("own_messages_skipped")
   }
 
   /** Called for an entry that goes to the application before its delivery time. */

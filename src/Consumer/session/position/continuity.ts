@@ -90,6 +90,10 @@ export class Continuity {
         undefined
   }
 
+  get knownMark(): EntryId | undefined {
+    return this.mark
+  }
+
   get remembersIds(): boolean {
     return this.reach !== undefined || this.mark !== undefined
   }
