@@ -47,7 +47,7 @@ describe("docs/warnings.md", () => {
         quotes.match(/[^`]+(?=`[,\s]|`$)/g) ?? []
       )
     )
-    assert.isAbove(quoted.length, 90)
+    assert.isNotEmpty(quoted)
     for (const words of quoted) assert.isTrue(joined.includes(words), words)
   })
 

@@ -25,8 +25,8 @@ export const keywords = {
   "Large messages": { "Send": "file message too large size limit" },
   "Many tenants": { "": "multi-tenant noisy neighbour fairness isolation webhook 429" },
   "Producer reference": {
+    "": "event time timestamp",
     "Options": "router routing partitioner",
-    "Message options": "event time timestamp",
     "Back pressure": "backpressure queue full pending memory",
     "Sequence ids and deduplication": "idempotent",
     "Flush and shutdown": "flush"
@@ -38,7 +38,7 @@ export const keywords = {
     "Stop a consumer": "graceful shutdown drain"
   },
   "Consumer reference": {
-    "Options": "temporary ephemeral durable",
+    "Subscriptions": "temporary ephemeral durable",
     "Acknowledging": "cumulative",
     "Flow control": "prefetch memory queue buffer backpressure pause resume throttle",
     "Several topics": "regex wildcard",
@@ -47,11 +47,11 @@ export const keywords = {
     "Unsubscribe": "delete"
   },
   "Failures, retries and dead letters": {
-    "": "retries attempts requeue reject",
+    "": "retries attempts requeue reject backoff",
     "Dead letters": "queue poison",
     "Resend dead letters": "redrive replay dlq"
   },
-  "Recipes": { "Rebuild a read model": "replay reprocess projection backfill" },
+  "Recipes": { "Rebuild a read model": "replay reprocess projection backfill timestamp" },
   "Readers and table views": {
     "Where to begin": "serialize store id",
     "Table views": "compacted compaction latest tombstone ktable"

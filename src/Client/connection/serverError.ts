@@ -1,6 +1,6 @@
 /**
  * Maps the broker's error codes to reasons of {@link PulsarError}, and has the table of which failures are retried.
- * No other file decides on retries. `docs/errors.md` shows the table by error code, and a test compares the two.
+ * No other file decides on retries. `docs/protocol.md` shows the table by error code, and a test compares the two.
  */
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"

@@ -1,5 +1,5 @@
 /**
- * Checks that the table of errors in docs/errors.md matches the code.
+ * Checks that the table of errors in docs/protocol.md matches the code.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
@@ -7,11 +7,11 @@ import * as ServerError from "../../../src/Client/connection/serverError.ts"
 import { pulsar } from "../../../src/Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../src/PulsarError.ts"
 
-const page = readFileSync(new URL("../../../docs/errors.md", import.meta.url), "utf8")
+const page = readFileSync(new URL("../../../docs/protocol.md", import.meta.url), "utf8")
 const rows = [...page.matchAll(/^\| (\d+) \| (\w+) \| `(\w+)` \| (\w+) \| (\w+) \|$/gm)]
 const others = [...page.matchAll(/^\| (\D[^|]+) \| `(\w+)` \| (again|fails) \| (again|ends) \|$/gm)]
 
-describe("docs/errors.md", () => {
+describe("docs/protocol.md", () => {
   it("the error table has a row for every error code of the protocol", () => {
     assert.deepStrictEqual(
       rows.map(([, code, name]) => [name, Number(code)]),
