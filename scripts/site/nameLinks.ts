@@ -32,7 +32,7 @@ export const homes: Readonly<Record<string, ReadonlyArray<string>>> = {
   "Transactions": ["Transaction", "Consumer"]
 }
 
-const mixedPages = /^(Architecture|The watch|Protocol|Contributing|Command line|Results)$/
+const mixedPages = /^(Architecture|Invariants|The watch|Protocol|Contributing|Command line|Results)$/
 const aboutPromises = /promises|without Effect|addon|for Node|kafkajs/i
 const owners: Readonly<Record<string, string>> = {
   client: "PulsarClient",

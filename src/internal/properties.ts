@@ -22,7 +22,7 @@ const withoutUndefined = (properties: Given): Properties => {
   return copy as Properties
 }
 
-/** It is a class, so that it dies young (docs/architecture.md#invariants). */
+/** It is a class, so that it dies young (docs/invariants.md#rules-for-all-code). */
 class Pair {
   declare readonly key: string
   declare readonly value: string

@@ -3,7 +3,7 @@
  *
  * Each delivery of a message has one state. Every way of consuming and of settling raises an event, and {@link step}
  * gives the next state and the action to take. Nothing else decides whether a message is acknowledged, redelivered or
- * put back. `deliveredEntry.ts` keeps the states, one byte per message. docs/architecture.md shows the table.
+ * put back. `deliveredEntry.ts` keeps the states, one byte per message. docs/invariants.md shows the table.
  */
 
 export const State = {

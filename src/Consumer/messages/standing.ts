@@ -1,6 +1,6 @@
 /**
  * Whether a received message is still this consumer's. Pure. `SessionPosition` derives the standing from the message's epoch, and
- * docs/architecture.md says what each event does to it.
+ * docs/invariants.md says what each event does to it.
  */
 
 export type Standing =

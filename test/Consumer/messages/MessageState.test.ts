@@ -15,8 +15,8 @@ const all = states.flatMap((state) =>
 )
 
 describe("the state machine of a message", () => {
-  it("the message state machine matches the table in docs/architecture.md", () => {
-    const guide = readFileSync(`${import.meta.dirname}/../../../docs/architecture.md`, "utf8")
+  it("the message state machine matches the table in docs/invariants.md", () => {
+    const guide = readFileSync(`${import.meta.dirname}/../../../docs/invariants.md`, "utf8")
     const table = /\| event \| in state \|.*\n.*\n((?:\|.*\n)+)/.exec(guide)![1]
     const groups: Record<string, ReadonlyArray<string>> = {
       open: ["queued", "taken", "delivered", "outdated"],

@@ -5,7 +5,7 @@
  * A session remembers its position, its acknowledgements and the application's messages by id. These ids are valid only
  * for the same topic and the same cursor, and a broker identifies neither. So after each subscribe the session first
  * requests the last message id and the mark-delete position ("mark"). This file judges the answer, and `subscribing.ts`
- * acts on the verdict. docs/architecture.md has the table.
+ * acts on the verdict. docs/invariants.md has the table.
  */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { before, comparePositions, type EntryId, isEntry } from "../../../MessageId.ts"
