@@ -17,6 +17,7 @@ import type { Unsent } from "../Codec.ts"
 import { Completion } from "../internal/completion.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
+import type { ClusterWaits } from "./clusterWaits.ts"
 import { type Commands, isEnded, type Outcome, type TransactionId } from "./commands.ts"
 import { PartitionGate } from "./partitionGate.ts"
 
@@ -88,7 +89,7 @@ export class OpenTransaction implements Closable {
   /** Completes when the client's cluster holds nothing more for the transaction. That is after `ended` if an abort goes on in the background. */
   readonly released = new Completion()
 
-  constructor(client: object, commands: Commands) {
+  constructor(client: object, commands: Commands, waits: ClusterWaits) {
     this.client = client
     this.commands = commands
     this.id = commands.id
@@ -97,7 +98,7 @@ export class OpenTransaction implements Closable {
     this.isScalable = coordinators.kind.scalable === true
     coordinators.transactions.add(this)
     this.gate = new PartitionGate((partitions, done) =>
-      coordinators.fork(Effect.match(commands.addPartitions(partitions), {
+      coordinators.fork(Effect.match(waits.during(commands.addPartitions(partitions)), {
         onSuccess: () => done(),
         onFailure: (error) => {
           if (isEnded(error)) this.doomBy(error)

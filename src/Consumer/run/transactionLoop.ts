@@ -7,9 +7,10 @@
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { errorLine } from "../../internal/errors/loggedError.ts"
+import { transactionKindOf as kindOf } from "../../internal/errors/transactionOutage.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { Internals } from "../../PulsarClient.ts"
-import { isPulsarError, isTransactionError, notAllowed, type PulsarError } from "../../PulsarError.ts"
+import { isPulsarError, notAllowed, type PulsarError } from "../../PulsarError.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { type Settings, transact } from "../../Transaction/transact.ts"
 import { logError, logLazily, logWarning } from "../../Warnings/log.ts"
@@ -466,11 +467,6 @@ const mistakeIn = (choice: Choice, cause: Cause.Cause<unknown>): string | undefi
     ? `in runTransactions, onFailure may return only "nack", "outage" or { retryAfter }; ${asNack}`
     : undefined
 }
-
-const kindOf = (error: unknown) =>
-  isTransactionError(error)
-    ? error.reason._tag === "TransactionAbortedError" ? error.reason.kind : "unknown"
-    : undefined
 
 /** Whether the acknowledgements were refused, so that the same transaction would fail again. */
 const isRefusal = (error: unknown): boolean =>
