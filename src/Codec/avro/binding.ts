@@ -30,6 +30,7 @@ import {
   type Field,
   type IntegerType,
   isDecimal,
+  lastPart,
   nameOf,
   recordsOf,
   type RecordType,
@@ -57,6 +58,8 @@ export interface BindOptions {
   readonly doubts: Doubts
   /** Gets each reason why the result would write wrong values. It still reads. */
   readonly onFault?: ((fault: Finding) => void) | undefined
+  /** Gets each struct that has no name of its own, and whose record in a union has one that tells its case to other clients. */
+  readonly onNamed?: ((struct: SchemaAST.AST) => void) | undefined
 }
 
 interface Place {
@@ -138,6 +141,10 @@ const constantOf = (property: Property, isReading: boolean): ReadonlyArray<reado
   return mismatch(`the definition lacks ${name}`)
 }
 
+/** Whether a record has the name that a derived definition gives a struct at this place, such as `Order_payment2`. */
+const isNamedAfter = ({ path }: Place, { name }: RecordType): boolean =>
+  new RegExp(`${path === "" ? "^Record" : `_${lastPart(path)}`}\\d*$`).test(name)
+
 class Binder {
   private readonly records = new Map<RecordType, Map<Member, RecordType>>()
   private readonly options: BindOptions
@@ -175,6 +182,9 @@ class Binder {
       mismatch(`the schema has ${unfit[0].form}, and the definition has ${describe(type)}${advice}`)
     }
     const structs = this.pair(type, members, place)
+    for (const [record, { identifier, node }] of type.kind === "union" && !place.isDerived ? structs : []) {
+      if (identifier === undefined && !isNamedAfter(place, record)) this.options.onNamed?.(node)
+    }
     const chosen = branchesOf(type).map((branch, i) =>
       branch.kind === "record"
         ? structs.get(branch)

@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
+import type { AST } from "effect/SchemaAST"
 import { DecodeError } from "../../PulsarError.ts"
 import { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
@@ -32,7 +33,7 @@ import {
   withRules
 } from "../registry/topicRules.ts"
 import { type DecodeContext, hasJsr310, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
-import { withExactCases } from "../unions/unionCases.ts"
+import { type NamedStructs, withExactCases } from "../unions/unionCases.ts"
 import { withUnknownCase } from "../unions/unknownCase.ts"
 import { type BindOptions, bindType } from "./binding.ts"
 import { generateAvroReader } from "./generatedReader.ts"
@@ -126,9 +127,9 @@ const attempt = <A, E>(run: () => A, fail: (thrown: unknown) => Exit.Exit<never,
 }
 
 /** The conversions between the user's values and the encoded side of the Effect Schema. */
-const conversionsOf = (schema: AnySchema | undefined, doubts: Doubts) => {
+const conversionsOf = (schema: AnySchema | undefined, doubts: Doubts, namedStructs: NamedStructs) => {
   if (schema === undefined) return { ast: undefined, toEncoded: Result.succeed, fromEncoded: Result.succeed }
-  const exact = Schema.make<AnySchema>(withExactCases(schema.ast, "AVRO", doubts))
+  const exact = Schema.make<AnySchema>(withExactCases(schema.ast, "AVRO", doubts, namedStructs))
   return { ast: exact.ast, toEncoded: makeSchemaEncoder(exact), fromEncoded: makeParser(exact.ast) }
 }
 
@@ -171,16 +172,20 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
   const maxSize = options.maxDecodedSize
   const hasUnit = options.jsr310 !== undefined
   const isOwned = options.register !== false
+  const namedStructs = new Set<AST>()
   const bind = (type: Type, origin: BindOptions["origin"], more?: Partial<BindOptions>): Type => {
     warnOfIgnoredTypes(type, doubts)
-    return schema === undefined ? type : bindType(type, schema.ast, { origin, doubts, hasUnit, isOwned, ...more })
+    const onNamed = origin === "read" ? undefined : (struct: AST) => namedStructs.add(struct)
+    return schema === undefined
+      ? type
+      : bindType(type, schema.ast, { origin, doubts, hasUnit, isOwned, onNamed, ...more })
   }
   const own = ownDefinition(given, schema, options)
   const origin = given === undefined ? "derived" : "given"
   const faults: Array<Finding> = []
   const type = own &&
     bind(own.parsed, origin, { keepsCounts: isOwned && !options.strict, onFault: (fault) => faults.push(fault) })
-  const { ast, fromEncoded, toEncoded } = conversionsOf(schema, doubts)
+  const { ast, fromEncoded, toEncoded } = conversionsOf(schema, doubts, namedStructs)
   const effectful = ast && services &&
     { toEncoded: makeEffectfulEncoder(ast, services), fromEncoded: makeEffectfulParser(ast, services) }
   const wrap = (value: unknown) => envelope === undefined ? value : { [envelope]: value }

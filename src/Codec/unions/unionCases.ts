@@ -35,7 +35,6 @@ import { judgedBy, spreadChecks } from "./checkedUnions.ts"
 import { KeptKeys } from "./keptKeys.ts"
 import { keepingKinds, mayChangeKind } from "./keptKinds.ts"
 import type { Steps } from "./memberAttempt.ts"
-import { isNarrower } from "./narrowerRecords.ts"
 import { asUnion, isAmbiguous, mayDropKeys, mayHaveAmbiguity, unionBy } from "./overlap.ts"
 import { isTrial, withMemo } from "./unionMemo.ts"
 import { withTextChoice } from "./unionText.ts"
@@ -98,7 +97,16 @@ const decodedKeysOf = ({ node }: Member): ReadonlyArray<string> | undefined => {
 const encodedKeysOf = (member: Member): ReadonlyArray<string> | undefined =>
   member.form === "struct" ? [...propertiesOf(member).keys()] : undefined
 
-const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Doubts, isDecoding: boolean) => {
+/** The structs whose records a definition names, although they have no name themselves. A topic's definition adds to them later. */
+export type NamedStructs = ReadonlySet<SchemaAST.AST>
+
+const makeChoice = (
+  union: SchemaAST.Union,
+  format: "AVRO" | "JSON",
+  doubts: Doubts,
+  namedStructs: NamedStructs,
+  isDecoding: boolean
+) => {
   const cases = union.types.map((type) => {
     const alternatives = membersOf(type)
     const members = alternatives.filter(isObjectLike)
@@ -146,16 +154,13 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     [i, j].every((k) => cases[k].keys !== undefined || cases[k].isMap) &&
     (cases[i].isClass || cases[j].isClass || (format === "AVRO" && !isDecoding))
 
+  const hasName = (member: Member): boolean =>
+    member.identifier !== undefined || namedStructs.values().some((node) => placesOf(node, [member]).length > 0)
+
   /** Whether a value that fits both members may arrive as another one. Without names, either gives the same object. */
   const isCertain = (i: number, j: number): boolean =>
     cases[i].members.every((it) => it.isClass) ||
-    (format === "AVRO" && !cases[j].isClass && [i, j].some((k) => cases[k].members[0].identifier !== undefined))
-
-  /** Whether a value that fits two named Avro records is written as the first, because the second only adds optional fields. */
-  const isPreferred = (i: number, j: number): boolean =>
-    format === "AVRO" && !isDecoding &&
-    [cases[i], cases[j]].every((it) => it.keys !== undefined && !it.isClass && it.members.length === 1) &&
-    isCertain(i, j) && isNarrower(cases[i].members[0], cases[j].members[0])
+    (format === "AVRO" && !cases[j].isClass && [i, j].some((k) => hasName(cases[k].members[0])))
 
   const bothFit = (i: number, j: number): string => {
     const [first, second] = [Math.min(i, j), Math.max(i, j)].map((k) => titleOf(cases[k].members[0]))
@@ -228,24 +233,19 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
         if (mayRefuse && i !== fitting && !(yield* kept.parse(types[i], input, options))) {
           return yield* refuse("a part of the value fits two members of a nested union; give each of them a _tag")
         }
-        const first = i
-        for (const j of whole.includes(i) ? whole.filter((j) => j > first) : []) {
-          const narrower = isPreferred(j, i) ? yield* Effect.result(parsers[j](input, options)) : undefined
-          if (narrower === undefined || Result.isFailure(narrower)) continue
-          if (!(yield* kept.keepsMore(types[i], types[j], input))) [i, output] = [j, narrower.success]
-        }
-        for (const rival of whole.includes(i) ? whole.filter((j) => j >= first && j !== i && differ(i, j)) : []) {
+        let doubted: number | undefined
+        for (const rival of whole.includes(i) ? whole.filter((j) => j > i && differ(i, j)) : []) {
+          if (doubted !== undefined && !(mayRefuse && isCertain(i, rival))) continue
           // If a plain object stands for the chosen class, it may stand for a rival's classes too.
           const fits = !isDecoding && i !== fitting && cases[i].isClass
             ? (yield* kept.parse(types[rival], input)) !== undefined
             : Result.isSuccess(yield* Effect.result(parsers[rival](input, options)))
           if (!fits) continue
           if (yield* kept.keepsMore(types[i], types[rival], input)) continue
-          const isDecided = isPreferred(i, rival)
-          if (mayRefuse && !isDecided && isCertain(i, rival)) return yield* refuse(bothFit(i, rival))
-          if (!isTrial(options)) doubts.warn(bothFit(i, rival))
-          if (!isDecided) break
+          if (mayRefuse && isCertain(i, rival)) return yield* refuse(bothFit(i, rival))
+          doubted = rival
         }
+        if (doubted !== undefined && !isTrial(options)) doubts.warn(bothFit(i, doubted))
         const mayBeMisread = mayRefuse && format === "JSON" && !isInPlainObject(options)
         const earlier = mayBeMisread ? yield* earlierReaderOf(input, output, i, options) : undefined
         if (earlier !== undefined) return yield* refuse(bothFit(earlier, i))
@@ -286,7 +286,12 @@ const parseByEffect: SchemaAST.Declaration["run"] = ([union]) => {
   return (input, _, options) => parse(input, options)
 }
 
-export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", doubts: Doubts): SchemaAST.AST => {
+export const withExactCases = (
+  root: SchemaAST.AST,
+  format: "AVRO" | "JSON",
+  doubts: Doubts,
+  namedStructs: NamedStructs = new Set()
+): SchemaAST.AST => {
   // Only a suspended schema is changed after this function has returned. The unions outside any are finite, and so are no crowd.
   let hasReturned = false
   const originOf = (node: SchemaAST.AST) => hasReturned ? node : root
@@ -300,7 +305,7 @@ export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", dou
   const choiceAmong = (node: SchemaAST.Union, types: ReadonlyArray<SchemaAST.AST>): SchemaAST.AST => {
     const flat = copy(node, { types })
     const [decode, encode] = [true, false].map((isDecoding) =>
-      memoized(node, makeChoice(flat, format, doubts, isDecoding))
+      memoized(node, makeChoice(flat, format, doubts, namedStructs, isDecoding))
     )
     return new SchemaAST.Declaration(
       types.map(change),

@@ -5,7 +5,6 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Option, Schema } from "effect"
 import * as Codec from "../../../src/Codec.ts"
 import type { AnySchema } from "../everySchema.ts"
-import { decode, definitionText, encode, whyNotEncoded } from "../golden.ts"
 
 const { Class, String, Struct, Union } = Schema
 
@@ -105,55 +104,4 @@ describe("two Avro records with the same fields", () => {
     Effect.gen(function*() {
       assert.include((yield* Effect.flip(codec.encode({ v: { id: "1" } }))).message, "fits both ShortStruct and Twin")
     }))
-})
-
-describe("Avro records of which one only adds optional fields", () => {
-  const named = (identifier: string, fields: Record<string, AnySchema>) => Struct(fields).annotate({ identifier })
-  const note = Schema.optionalKey(String)
-  const [V1, V2] = [named("V1", { id: String }), named("V2", { id: String, note })]
-  const [V3, Other] = [named("V3", { id: String, note, tag: note }), named("Other", { id: String, tag: note })]
-  const codecOf = (...members: ReadonlyArray<AnySchema>): Codec.Codec<any> => Codec.avro(Struct({ v: Union(members) }))
-
-  /** The record that a reader without an Effect Schema sees. The later rounds use generated code. */
-  const recordOf = (codec: Codec.Codec<any>, v: object): string | undefined => {
-    const [hex, ...others] = new Set(Array.from({ length: 110 }, () => encode(codec, { v })))
-    assert.isEmpty(others)
-    assert.deepStrictEqual(decode(codec, hex), { v })
-    return Codec.branchOf(decode(Codec.avro<any>(definitionText(codec.schemaInfo)), hex).v)
-  }
-
-  it.each([[V2, V1], [V1, V2], [V3, V1, V2], [V3, V2, V1], [V2, Other, V1]])(
-    "send a value as the record with the fewest fields, in any order: %#",
-    (...members) => {
-      assert.strictEqual(recordOf(codecOf(...members), { id: "1" }), "V1")
-      assert.strictEqual(recordOf(codecOf(...members), { id: "1", note: "a" }), "V2")
-    }
-  )
-
-  it("may add the field further in", () => {
-    const [Old, New] = [named("Old", { lines: Schema.Array(V1) }), named("New", { lines: Schema.Array(V2) })]
-    assert.strictEqual(recordOf(codecOf(New, Old), { lines: [{ id: "1" }] }), "Old")
-    assert.strictEqual(recordOf(codecOf(Old, New), { lines: [{ id: "1", note: "a" }] }), "New")
-  })
-
-  it.each<[string, AnySchema, unknown, unknown]>([
-    ["float", Schema.Number, "float", 0.1],
-    ["date", Schema.Date, { type: "int", logicalType: "date" }, new Date(1_700_000_000_123)]
-  ])("refuse a value that the record with fewer fields would round to a %s", (_, field, avro, x) => {
-    const [Old, New] = [named("Old", { x: field.annotate({ avro }) }), named("New", { x: field, note })]
-    assert.include(whyNotEncoded(codecOf(New, Old), { v: { x } }), "fits both New and Old")
-  })
-
-  it("keep the record of a decoded value", () => {
-    const [codec, hex] = [codecOf(V2, V1), encode(codecOf(V2, named("Unused", { n: String })), { v: { id: "1" } })]
-    assert.strictEqual(encode(codec, decode(codec, hex)), hex)
-  })
-
-  it("refuse a value that fits two records, neither of which has fewer fields", () => {
-    assert.include(whyNotEncoded(codecOf(V2, Other), { v: { id: "1" } }), "fits both V2 and Other")
-    assert.include(
-      whyNotEncoded(codecOf(V2, V1, named("Twin", V1.fields)), { v: { id: "1" } }),
-      "fits both V1 and Twin"
-    )
-  })
 })

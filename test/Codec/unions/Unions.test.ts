@@ -79,11 +79,12 @@ describe("tagged structs", () => {
     }
   })
 
-  it("two structs without names and with equal fields are sent", () => {
+  it("two structs without names and with equal fields are sent, unless a definition names them", () => {
     const schema = eventOf(Schema.Struct({ amount: Int32 }), Schema.Struct({ amount: Int32 }))
-    for (const codec of [Codec.avro(schema), Codec.avro(schema, { definition }), Codec.json(schema)]) {
+    for (const codec of [Codec.avro(schema), Codec.json(schema)]) {
       assert.deepStrictEqual(decode(codec, encode(codec, { op: { amount: 1 } })), { op: { amount: 1 } })
     }
+    assert.include(whyNotEncoded(Codec.avro(schema, { definition }), { op: { amount: 1 } }), "_tag")
   })
 
   it.each([{}, { definition }, { register: false }])(
