@@ -1,17 +1,18 @@
 /**
- * Runs the workers of test/ordinary through each trouble, with today's `src` and with the last release's, in simulated time:
+ * Runs the workers of test/ordinary through their troubles, with today's `src` and with the last release's, in simulated time:
  *
  *     npx node scripts/soak/ordinary.ts [--release COMMIT] [--tested COMMIT] [--only PATTERN] [--seed N]
  *
  * It prints the counts that differ. A cell, such as `projector/unload`, fails for a loss, a stall, a count that is clearly worse than the
- * release's, or one beyond its bound. test/ordinary/judge.ts has the rule, and expectations.ts the bounds and the exceptions.
+ * release's, or one beyond its bound. Each code of a warning is a count too. test/ordinary/counts.ts has the others, judge.ts the rule, and
+ * expectations.ts the bounds and the exceptions.
  *
  * - `--release` compares with an earlier release. No difference is accepted then.
  * - `--tested` tests a commit in place of today's `src`. No failure is expected then, and no difference accepted.
  * - `--only` is a regular expression for the cells.
  * - `--seed` gives the tested version another jitter. No verdict should depend on it.
  *
- * `--release aa04f8c2 --tested 6ca7d724` shows what 0.9.0 made worse. It needs git's history.
+ * `--release aa04f8c2 --tested 6ca7d724` shows what 0.9.0 made worse, and `--tested 8a2b87d2` the bounds that 0.10.0 misses. It needs git's history.
  */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"

@@ -1,7 +1,7 @@
 /** Runs a cell with the tested version and with a release, and judges it. */
 import { type Release, releases } from "../released/history.ts"
 import { type Cell, partsOf } from "./cells.ts"
-import { comparedCounts, type Expectations, ownProblemsOf, regressionsOf } from "./judge.ts"
+import { comparedCounts, countOf, type Expectations, ownProblemsOf, regressionsOf } from "./judge.ts"
 import { type Outcome, play } from "./play.ts"
 import type { Version } from "./version.ts"
 
@@ -22,8 +22,8 @@ const seedsForPeers = 4
 
 const differencesOf = ({ counts: before }: Outcome, { counts: now }: Outcome): Array<string> =>
   before === undefined || now === undefined ? [] : (["lost", ...comparedCounts] as const)
-    .filter((name) => before[name] !== now[name])
-    .map((name) => `${name} ${before[name]} → ${now[name]}`)
+    .filter((name) => countOf(before, name) !== countOf(now, name))
+    .map((name) => `${name} ${countOf(before, name)} → ${countOf(now, name)}`)
 
 export const compare = async (cell: Cell, { lists, release, released, seed, tested }: Comparison) => {
   const { trouble, worker } = partsOf(cell)

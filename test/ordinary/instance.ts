@@ -1,13 +1,15 @@
 /** One instance of a worker under its supervisor, which starts a new process whenever the last has ended. */
-import { Cause, Clock, Context, Deferred, Effect, Metric, Random, Scheduler } from "effect"
-import { PulsarError } from "../../src/index.ts"
+import { Cause, Clock, Context, Deferred, Effect, Logger, Metric, Random, References, Scheduler } from "effect"
+import { PulsarError, Warnings } from "../../src/index.ts"
 import { memoryTransport, type TestBroker } from "../../src/testing/TestBroker.ts"
 import { Transport } from "../../src/Transport.ts"
 import { linkTo } from "../order/link.ts"
 import type { DatabaseServer } from "./database.ts"
 import { topicsOf } from "./shop.ts"
 import type { Version } from "./version.ts"
-import type { EffectWorker, PromiseWorker, Shop, Worker } from "./worker.ts"
+import { type EffectWorker, type PromiseWorker, type Shop, storesOf, type Worker } from "./worker.ts"
+
+type OnWarning = (code: Warnings.Code) => void
 
 interface Setting {
   readonly version: Version
@@ -17,6 +19,7 @@ interface Setting {
   readonly database: DatabaseServer
   /** Gets the error of a process that has ended by itself. */
   readonly onCrash: (text: string) => void
+  readonly onWarning: OnWarning
 }
 
 export interface Instance {
@@ -33,18 +36,25 @@ const restartMillis = 1000
 let clients = 0
 const newServiceUrl = () => `pulsar://worker-${clients++}.invalid:6650`
 
-const withEffect = ({ effect }: Version, worker: EffectWorker, shop: Shop) =>
-  Effect.scoped(worker.effect(effect, shop)).pipe(
+const withEffect = ({ effect }: Version, worker: EffectWorker, shop: Shop, onWarning: OnWarning) => {
+  const logger = Logger.make(({ fiber }) => {
+    const code = fiber.getRef(References.CurrentLogAnnotations)[Warnings.annotation]
+    if (code !== undefined) onWarning(code as Warnings.Code)
+  })
+  return Effect.scoped(worker.effect(effect, shop)).pipe(
     Effect.provide(effect.PulsarClient.layer({ serviceUrl: newServiceUrl() }), { local: true }),
-    Effect.provideService(Metric.MetricRegistry, new Map())
+    Effect.provideService(Metric.MetricRegistry, new Map()),
+    Effect.provideService(Logger.CurrentLoggers, new Set([logger])),
+    Effect.provideService(References.MinimumLogLevel, "Warn")
   )
+}
 
 const withPromises = Effect.fnUntraced(
-  function*({ promises, testServices }: Version, worker: PromiseWorker, shop: Shop) {
+  function*({ promises, testServices }: Version, worker: PromiseWorker, shop: Shop, onWarning: OnWarning) {
     const serviceUrl = newServiceUrl()
     const services = yield* Effect.context<Transport>()
     testServices.set(serviceUrl, Context.pick(Transport, Clock.Clock, Scheduler.Scheduler, Random.Random)(services))
-    const client = new promises.Client({ serviceUrl, logLevel: "error", logger: () => {} })
+    const client = new promises.Client({ serviceUrl, logLevel: "warn", logger: ({ code }) => code && onWarning(code) })
     const close = Effect.promise(() => client.close().finally(() => testServices.delete(serviceUrl)))
     yield* Effect.tryPromise({ try: () => worker.promises(client, shop), catch: (error) => error }).pipe(
       Effect.ensuring(close)
@@ -55,7 +65,9 @@ const withPromises = Effect.fnUntraced(
 /** A standby on Exclusive fails like this for as long as it isn't needed. */
 const isBusy = (error: unknown) => PulsarError.isPulsarError(error) && error.reason._tag === "BusyError"
 
-export const startInstance = Effect.fnUntraced(function*({ broker, database, onCrash, pod, version, worker }: Setting) {
+export const startInstance = Effect.fnUntraced(function*(setting: Setting) {
+  const { broker, database, onCrash, pod, version, worker } = setting
+  const topics = topicsOf(version)
   const newLink = () => linkTo(broker.serviceUrl, memoryTransport(broker), 0)
 
   const startProcess = Effect.gen(function*() {
@@ -67,8 +79,13 @@ export const startInstance = Effect.fnUntraced(function*({ broker, database, onC
       link.kill()
       Deferred.doneUnsafe(ended, Effect.void)
     })
-    const shop = { ...topicsOf(version), database: database.connect(end.signal), pod }
-    const fiber = yield* ("effect" in worker ? withEffect(version, worker, shop) : withPromises(version, worker, shop))
+    const shop = { ...topics, stores: storesOf(worker, topics), database: database.connect(end.signal), pod }
+    // The fibers of a killed process still end, but it logs no more.
+    const onWarning: OnWarning = (code) => end.signal.aborted || setting.onWarning(code)
+    const program = "effect" in worker
+      ? withEffect(version, worker, shop, onWarning)
+      : withPromises(version, worker, shop, onWarning)
+    const fiber = yield* program
       .pipe(
         Effect.andThen(Effect.fail("the program has returned")),
         Effect.catchIf(isBusy, () => Effect.void),

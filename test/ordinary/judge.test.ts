@@ -1,14 +1,16 @@
 /** The counts of a run, and the rules that judge them. */
 import { assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
+import { cells } from "./cells.ts"
 import { type Counts, countsOf, type Run } from "./counts.ts"
 import type { Call } from "./database.ts"
-import { accepted } from "./expectations.ts"
+import { accepted, bounds, expectedFailures } from "./expectations.ts"
 import {
   type CountName,
   type Expectations,
   isClearlyWorse,
   missingSteps,
+  onlyWarnings,
   ownProblemsOf,
   regressionsOf
 } from "./judge.ts"
@@ -19,11 +21,15 @@ const none: Counts = {
   lost: 0,
   staleKeys: 0,
   deadLetters: 0,
+  missingLetters: 0,
   repeats: 0,
   overlaps: 0,
   waiting: 0,
   delayed: 0,
-  failedCalls: 0
+  failedCalls: 0,
+  drainSeconds: 0,
+  requests: 0,
+  calmRequests: 0
 }
 
 describe("the counts", () => {
@@ -36,9 +42,10 @@ describe("the counts", () => {
     outcome
   })
   const owed = [first, second, other].map((event) => ({ event, at: 0 }))
+  const empty = { calls: [], letters: [], commands: [], warnings: [], invalid: undefined, victim: undefined }
   const assertCounts = (run: Partial<Run>, counts: Partial<Counts>) =>
     assert.deepStrictEqual(
-      countsOf({ isOrdered: true, owed, calls: [], letters: [], calmAt: 0, victim: undefined, ...run }),
+      countsOf({ ...empty, isOrdered: true, owed, calmAt: 0, ...run }),
       { ...none, events: 3, ...counts }
     )
 
@@ -58,10 +65,35 @@ describe("the counts", () => {
 
   it("an event waits from the end of a trouble that concerns it, and otherwise from its send", () => {
     const calls = [call([first, second, other], 60_000, 60_001)]
-    assertCounts({ calls, calmAt: 59_000 }, {})
-    assertCounts({ calls, calmAt: 40_000 }, { delayed: 3 })
-    assertCounts({ calls, calmAt: 59_000, victim: "acme" }, { waiting: 1, delayed: 1 })
+    assertCounts({ calls, calmAt: 59_000 }, { drainSeconds: 1 })
+    assertCounts({ calls, calmAt: 40_000 }, { delayed: 3, drainSeconds: 20 })
+    assertCounts({ calls, calmAt: 59_000, victim: "acme" }, { waiting: 1, delayed: 1, drainSeconds: 1 })
   })
+
+  it("the drain lasts from the last send to the last event's first write", () => {
+    const calls = [call([first, second, other], 8000, 9000), call([other], 9000, 50_000)]
+    assertCounts({ calls, owed: owed.with(2, { event: other, at: 2000 }) }, { drainSeconds: 7, repeats: 1 })
+  })
+
+  it("an invalid event must become a dead letter", () => {
+    assertCounts({ calls: [call([second, other], 0, 1)], letters: [first], invalid: first }, {})
+    assertCounts({ calls: [call([first, second, other], 0, 1)], invalid: first }, { missingLetters: 1 })
+  })
+
+  it("a request is calm from two minutes after the trouble until the last send", () => {
+    const questions = [0, 125_000, 135_000, 205_000].map((at) => ({ type: "CONSUMER_STATS" as const, at }))
+    assertCounts(
+      {
+        owed: owed.map(({ event }) => ({ event, at: 200_000 })),
+        commands: [...questions, { type: "ACK", at: 135_000 }],
+        calmAt: 10_000
+      },
+      { lost: 3, requests: 4, calmRequests: 1 }
+    )
+  })
+
+  it("each code has its own count of warnings", () =>
+    assertCounts({ warnings: ["outage", "not_connected", "outage"] }, { lost: 3, outage: 2, not_connected: 1 }))
 })
 
 describe("clearly worse", () => {
@@ -73,7 +105,12 @@ describe("clearly worse", () => {
     ["repeats", 0, 21],
     ["repeats", 100, 171],
     ["failedCalls", 100, 171],
-    ["waiting", 0, 21]
+    ["waiting", 0, 21],
+    ["drainSeconds", 20, 41],
+    ["requests", 100, 161],
+    ["calmRequests", 4, 9],
+    ["subscription_skipped", 0, 1],
+    ["not_connected", 2, 6]
   ])("%s: after %i, that begins at %i", (name, before, least) => {
     const isWorse = (count: number) => isClearlyWorse(name, { ...none, [name]: count }, { ...none, [name]: before })
     assert.deepStrictEqual([0, before, least - 1, least].map(isWorse), [false, false, false, true])
@@ -127,6 +164,12 @@ describe("a cell", () => {
     assert.match(judge({ repeats: 90 }, { repeats: 40 }, { bounds, expectedFailures }), /clearly worse/)
   })
 
+  it("may log only the warnings that its bound names, whatever the release logs", () => {
+    const bounds = [{ cells, atMost: onlyWarnings("not_connected") }]
+    const logged = { not_connected: 1, keys_moved: 1 }
+    assert.strictEqual(judge(logged, logged, { bounds }), "keys_moved is 1, and the right value is at most 0")
+  })
+
   it("needs its upgrade step in the changelog", () => {
     assert.deepStrictEqual(missingSteps(accepted, "| Expect\n  repeats |"), [])
     assert.deepStrictEqual(missingSteps(accepted, "Expect nothing"), ["Expect repeats"])
@@ -136,3 +179,8 @@ describe("a cell", () => {
 
 it("the changelog has the upgrade step of each accepted difference", () =>
   assert.deepStrictEqual(missingSteps(accepted, readFileSync(`${import.meta.dirname}/../../CHANGELOG.md`, "utf8")), []))
+
+it("each bound has a cell that runs, and each exception has no others", () => {
+  assert.deepStrictEqual(bounds.filter((bound) => !bound.cells.some((cell) => cells.includes(cell))), [])
+  assert.includeMembers([...cells], [...expectedFailures, ...accepted].flatMap((it) => it.cells))
+})

@@ -1,11 +1,28 @@
 /** Judges a cell by its counts, by those of the release, and by the lists of `expectations.ts`. Pure. */
+import { type Code, codes } from "../../src/Warnings.ts"
 import type { Cell } from "./cells.ts"
 import type { Counts } from "./counts.ts"
 import type { Outcome } from "./play.ts"
 
+/** What each count may have beyond one and a half times the release's, because it varies with a trouble's timing. */
+const allowances = {
+  staleKeys: () => 0,
+  deadLetters: () => 0,
+  missingLetters: () => 0,
+  overlaps: () => 0,
+  repeats: ({ events }) => events / 50,
+  waiting: ({ events }) => events / 50,
+  failedCalls: ({ events }) => events / 50,
+  drainSeconds: () => 10,
+  requests: () => 10,
+  calmRequests: () => 2
+} satisfies { [Name in keyof Counts]?: (counts: Counts) => number }
+
 /** A loss is not among these, because no list can allow one. */
-export const comparedCounts = ["staleKeys", "deadLetters", "repeats", "overlaps", "waiting", "failedCalls"] as const
+export const comparedCounts = [...Object.keys(allowances) as Array<keyof typeof allowances>, ...codes]
 export type CountName = typeof comparedCounts[number]
+
+export const countOf = (counts: Counts, name: CountName | "lost"): number => counts[name] ?? 0
 
 /** The right value of a count, whatever the release does. */
 export interface Bound {
@@ -36,16 +53,20 @@ export interface Expectations {
 }
 
 /**
- * A count is clearly worse if it exceeds one and a half times the release's. So one stale key, dead letter or overlap is worse than none.
- * Repeats, waits and failed calls come with any trouble, and vary with its timing. So they may be higher by another fiftieth of the events.
+ * A count is clearly worse if it exceeds one and a half times the release's, and its allowance. So one stale key, dead letter or overlap is
+ * worse than none. So is one warning, but one that the release logs too may come another two times.
  *
  * Many events can wait for nearly the same time. So that a second more doesn't decide, the release's count is that for half the time.
  */
 export const isClearlyWorse = (name: CountName, tested: Counts, released: Counts): boolean => {
-  const before = name === "waiting" ? released.delayed : released[name]
-  const allowance = name === "repeats" || name === "waiting" || name === "failedCalls" ? tested.events / 50 : 0
-  return tested[name] > 1.5 * before + allowance
+  const before = name === "waiting" ? released.delayed : countOf(released, name)
+  const allowance = name in allowances ? allowances[name as keyof typeof allowances](tested) : before > 0 ? 2 : 0
+  return countOf(tested, name) > 1.5 * before + allowance
 }
+
+/** A bound that allows no warnings but these. */
+export const onlyWarnings = (...allowed: ReadonlyArray<Code>): Bound["atMost"] =>
+  Object.fromEntries(codes.filter((code) => !allowed.includes(code)).map((code) => [code, 0]))
 
 const ofCell = <A extends { readonly cells: ReadonlyArray<Cell> }>(list: ReadonlyArray<A>, cell: Cell) =>
   list.filter(({ cells }) => cells.includes(cell))
@@ -53,7 +74,8 @@ const ofCell = <A extends { readonly cells: ReadonlyArray<Cell> }>(list: Readonl
 const againstBounds = (cell: Cell, name: CountName, counts: Counts, { bounds, expectedFailures }: Expectations) => {
   const most = Math.min(...ofCell(bounds, cell).map(({ atMost }) => atMost[name] ?? Infinity))
   const expected = ofCell(expectedFailures, cell).find(({ counts }) => counts.includes(name))
-  if (counts[name] > most) return expected ? [] : [`${name} is ${counts[name]}, and the right value is at most ${most}`]
+  const count = countOf(counts, name)
+  if (count > most) return expected ? [] : [`${name} is ${count}, and the right value is at most ${most}`]
   return expected ? [`${name} no longer fails; remove that from the expected failure "${expected.name}"`] : []
 }
 
@@ -62,10 +84,11 @@ const againstRelease = (cell: Cell, name: CountName, tested: Counts, released: C
   if (!isClearlyWorse(name, tested, released)) {
     return accepted ? [`${name} is not clearly worse; remove that from the accepted differences`] : []
   }
-  const text = `${name} is ${tested[name]}, which is clearly worse than the release's ${released[name]}`
+  const count = countOf(tested, name)
+  const text = `${name} is ${count}, which is clearly worse than the release's ${countOf(released, name)}`
   return accepted === undefined
     ? [text]
-    : tested[name] > accepted.upTo
+    : count > accepted.upTo
     ? [`${text}; ${accepted.upTo} are accepted`]
     : []
 }

@@ -12,7 +12,16 @@ import type { PromiseWorker } from "./worker.ts"
 
 const today = await loadVersion(join(import.meta.dirname, "../.."))
 
-it.each<Cell>(["projector/unload", "biller/cut", "archiver/kill", "longJobs/unload", "wrapping/restart"])(
+it.each<Cell>([
+  "projector/unload",
+  "biller/cut",
+  "archiver/kill",
+  "longJobs/unload",
+  "wrapping/restart",
+  "timedProjector/slowCall",
+  "pool/unevenUnload",
+  "plain/trickle"
+])(
   "%s keeps its bounds, or fails as expected",
   async (cell) => {
     const { trouble, worker } = partsOf(cell)

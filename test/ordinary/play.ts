@@ -1,6 +1,7 @@
 /** Runs one worker of one version through one trouble, on today's TestBroker and in simulated time. */
 import { Cause, Clock, Effect, Exit, Metric, Random, References, Scope } from "effect"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
+import type { Code } from "../../src/Warnings.ts"
 import { runToEnd } from "../sweep/time.ts"
 import { type Counts, countsOf, type Sent } from "./counts.ts"
 import { type Call, DatabaseServer } from "./database.ts"
@@ -8,7 +9,7 @@ import { startInstance } from "./instance.ts"
 import { floodOf, type OrderEvent, steadyOrders, subscription, tenants, type Topics, topicsOf } from "./shop.ts"
 import type { Trouble } from "./troubles.ts"
 import type { Version } from "./version.ts"
-import type { Worker } from "./worker.ts"
+import { storesOf, type Worker } from "./worker.ts"
 
 export interface Outcome {
   /** Undefined if the run has not ended properly. */
@@ -49,9 +50,10 @@ const playOn = Effect.fnUntraced(function*(
   const clock = yield* Clock.Clock
   const now = () => clock.currentTimeMillisUnsafe()
   const topics = topicsOf(version)
-  const inputOf = ({ tenant }: Pick<OrderEvent, "tenant">) =>
-    (worker.hasTenantTopics ? topics.ordersOf(tenant) : topics.orders).name
-  const inputs = [...new Set(tenants.map((tenant) => inputOf({ tenant })))]
+  const stores = storesOf(worker, topics)
+  const inputOf = ({ store = 0, tenant }: Pick<OrderEvent, "store" | "tenant">) =>
+    (stores[store] ?? (worker.hasTenantTopics ? topics.ordersOf(tenant) : topics.orders)).name
+  const inputs = [...new Set([...tenants.map((tenant) => inputOf({ tenant })), ...stores.map(({ name }) => name)])]
   if (worker.partitions !== undefined) broker.createPartitionedTopic(topics.orders.name, worker.partitions)
   for (const topic of [...inputs, ...tenants.map((it) => topics.feedOf(it).name), topics.letters.name]) {
     broker.createSubscription(topic, subscription, "earliest")
@@ -61,10 +63,12 @@ const playOn = Effect.fnUntraced(function*(
   const database = new DatabaseServer(clock, worker.writeMillis ?? 20)
   const deployment = yield* Scope.fork(yield* Effect.scope)
   const onCrash = (text: string) => void faults.push(`a process has ended: ${text.split("\n", 1)[0]}`)
+  const warnings: Array<Code> = []
+  const setting = { version, worker, broker, database, onCrash, onWarning: (code: Code) => void warnings.push(code) }
   // One after the other, so that the first is the active one.
   const instances = yield* Effect.forEach(
     Array.from({ length: worker.processes }, (_, i) => `pod-${i}`),
-    (pod) => Effect.tap(startInstance({ version, worker, pod, broker, database, onCrash }), Effect.sleep(1300))
+    (pod) => Effect.tap(startInstance({ ...setting, pod }), Effect.sleep(1300))
   ).pipe(Scope.provide(deployment))
 
   const batching = { mixKeys: worker.mixesKeys }
@@ -75,8 +79,9 @@ const playOn = Effect.fnUntraced(function*(
       sent.push({ event, at: now() })
       return producer.send(inputOf(event), event, { key: event.order })
     }, { concurrency: "unbounded", discard: true })
+  const eventsAt = trouble.traffic ?? worker.traffic ?? steadyOrders
   const traffic = Effect.forEach(
-    Array.from({ length: trouble.trafficSeconds ?? 15 }, (_, second) => (worker.traffic ?? steadyOrders)(second)),
+    Array.from({ length: trouble.trafficSeconds ?? 15 }, (_, second) => eventsAt(second)),
     (events, second) => Effect.delay(send(events), 1000 * second),
     { concurrency: "unbounded" }
   )
@@ -105,6 +110,9 @@ const playOn = Effect.fnUntraced(function*(
     owed: sent.filter(({ event }) => !worker.ignoresViews || event.kind !== "viewed"),
     calls: [...database.calls, ...yield* writesToFeeds(broker, topics)],
     letters: yield* eventsOn(broker, topics.letters.name),
+    invalid: trouble.invalid,
+    commands: broker.commands,
+    warnings,
     calmAt,
     victim: trouble.victim
   })
@@ -114,7 +122,7 @@ const playOn = Effect.fnUntraced(function*(
 /** The seed decides the clients' jitter. The same arguments give the same outcome. */
 export const play = async (version: Version, worker: Worker, trouble: Trouble, seed: number): Promise<Outcome> => {
   const program = Effect.gen(function*() {
-    const broker = yield* TestBroker.make({ transport: "memory", logLimit: 1 })
+    const broker = yield* TestBroker.make({ transport: "memory", logLimit: 1_000_000 })
     return yield* Effect.scoped(playOn(broker, version, worker, trouble)).pipe(
       Effect.provide(version.effect.PulsarClient.layer({ serviceUrl: broker.serviceUrl })),
       Effect.provide(TestBroker.layerTransport(broker))

@@ -10,7 +10,10 @@ export const OrderEvent = Schema.Struct({
   tenant: Schema.Literals(tenants),
   order: Schema.String,
   version: Schema.Int,
-  kind: Schema.Literals(["viewed", "changed"])
+  kind: Schema.Literals(["viewed", "changed"]),
+  /** A worker may read a topic for each store. Default 0. */
+  store: Schema.optionalKey(Schema.Int),
+  attachment: Schema.optionalKey(Schema.String)
 })
 export type OrderEvent = typeof OrderEvent.Type
 
@@ -25,8 +28,11 @@ export const topicsOf = ({ effect: { Codec, Topic } }: Version) => {
     codec,
     orders: named("orders"),
     ordersOf: (tenant: Tenant) => named(`orders-of-${tenant}`),
+    ordersAt: (store: number) => named(`orders-at-${store}`),
     /** Handlers send to these. */
     feedOf: (tenant: Tenant) => named(`feed-of-${tenant}`),
+    /** A send to this one is no write. */
+    audit: named("audit"),
     letters: named(`orders-${subscription}-DLQ`)
   }
 }
@@ -59,3 +65,22 @@ export const fewJobs: Traffic = (second) =>
 /** More events of one tenant than a consumer keeps in memory. */
 export const floodOf = (tenant: Tenant): ReadonlyArray<OrderEvent> =>
   Array.from({ length: 10_000 }, (_, i) => eventOf(tenant, `flood-${i % 20}`, 1 + Math.floor(i / 20)))
+
+/** One batch of 100 events for each store, all at once. */
+export const backlogOf = (stores: number): Traffic => (second) =>
+  second > 0 ? [] : Array.from({ length: 100 * stores }, (_, i) => {
+    const store = Math.floor(i / 100)
+    return { ...eventOf(tenants[store % tenants.length], `store-${store}`, 1 + i % 100), store }
+  })
+
+const attachment = "x".repeat(30_000)
+
+/** Sixteen orders with 40 events of 30 KB each, order after order. So a worker must read far ahead to find work for 16 handlers. */
+export const largeOrders: Traffic = (second) =>
+  second > 0 ? [] : Array.from(
+    { length: 16 * 40 },
+    (_, i) => ({ ...eventOf("acme", Math.floor(i / 40), 1 + i % 40), attachment })
+  )
+
+/** One event of each tenant every seven seconds. */
+export const trickle: Traffic = (second) => second % 7 === 0 ? tenants.map((tenant) => eventOf(tenant, second, 1)) : []

@@ -9,6 +9,8 @@ import type { Version } from "./version.ts"
 
 export interface Shop extends Topics {
   readonly database: Database
+  /** The topics of its `stores`. */
+  readonly stores: ReadonlyArray<Topics["orders"]>
   /** Peers need it as their `consumerName`. The default has the process's id, so they would divide the keys differently in each run. */
   readonly pod: string
 }
@@ -25,6 +27,8 @@ interface Deployment {
   readonly meetsFlood?: boolean
   /** Whether the events come on a topic for each tenant, and not on `orders`. */
   readonly hasTenantTopics?: boolean
+  /** The number of stores, if the events come on a topic for each, and not on `orders`. */
+  readonly stores?: number
   /** The partitions of `orders`. Default: none. */
   readonly partitions?: number
   /** Whether the producer puts several keys into a batch, as Java's does by default. */
@@ -49,3 +53,6 @@ export interface PromiseWorker extends Deployment {
 }
 
 export type Worker = EffectWorker | PromiseWorker
+
+export const storesOf = ({ stores = 0 }: Worker, { ordersAt }: Topics): Shop["stores"] =>
+  Array.from({ length: stores }, (_, store) => ordersAt(store))

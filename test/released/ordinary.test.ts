@@ -1,8 +1,11 @@
-/** The check of test/ordinary finds what 0.9.0 made worse than 0.8.0. Both come from git's history, so no mend changes this result. */
+/** The check of test/ordinary finds the faults of 0.9.0 and 0.10.0. Both come from git's history, so no mend changes this result. */
 import { assert, it } from "@effect/vitest"
 import { join } from "node:path"
-import type { Cell } from "../ordinary/cells.ts"
+import { type Cell, partsOf } from "../ordinary/cells.ts"
 import { compare } from "../ordinary/compare.ts"
+import { bounds } from "../ordinary/expectations.ts"
+import { ownProblemsOf } from "../ordinary/judge.ts"
+import { play } from "../ordinary/play.ts"
 import { loadVersion } from "../ordinary/version.ts"
 import { isMissing } from "../support/skipping.ts"
 import { type Release, unpack, whyUnavailable } from "./history.ts"
@@ -38,6 +41,34 @@ it.skipIf(isMissing(unavailable === undefined, `two releases need git's history:
         new RegExp(`${count} is \\d+, which is clearly worse than the release's 0`),
         cell
       )
+    }
+  }
+)
+
+const faulty = "8a2b87d2"
+
+const faults: ReadonlyArray<readonly [Cell, string]> = [
+  ["backlog/restart", "repeats"],
+  ["largeBesideIdle/none", "drainSeconds"],
+  ["timedProjector/slowCall", "staleKeys"],
+  ["timedJobs/unload", "overlaps"],
+  ["auditing/invalidEvent", "missingLetters"],
+  ["pool/unevenUnload", "subscription_skipped"],
+  ["plain/trickle", "calmRequests"]
+]
+
+const lacksFaulty = whyUnavailable(root, faulty)
+
+it.skipIf(isMissing(lacksFaulty === undefined, `a release needs git's history: ${lacksFaulty}`))(
+  `the bounds show the faults of ${faulty}`,
+  { timeout: 240_000 },
+  async () => {
+    const version = await versionOf(faulty)
+    for (const [cell, count] of faults) {
+      const { trouble, worker } = partsOf(cell)
+      const outcome = await play(version, worker, trouble, 0)
+      const problems = ownProblemsOf(cell, outcome, { bounds, expectedFailures: [], accepted: [] })
+      assert.match(problems.join("\n"), new RegExp(`${count} is \\d+, and the right value`), cell)
     }
   }
 )
