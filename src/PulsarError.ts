@@ -351,7 +351,7 @@ export class QueueFullError extends Schema.TaggedError<QueueFullError>(`${id}/Qu
  * | a named struct that matches no record of an Avro union | give it the record's name as `_tag` |
  * | in JSON, a class whose fields an earlier member of its union has too | give each member a tag |
  * | in a Standard Schema, a default that is a function and comes after a transform or a preprocessor | make it a constant, or move it in front. To upgrade old messages, write `z.union([Current, z.preprocess(upgrade, Current)])` |
- * | in a Standard Schema, a required part that accepts no JSON, such as `z.date()` | accept its JSON form, as `z.coerce.date()` does |
+ * | in a Standard Schema, a required part that accepts no JSON, such as `z.set()` | declare its JSON form, and convert that with a transform |
  * | a JSON schema that doesn't fit its `definition`, or has an `avro` annotation before its last check | correct the definition, or move the annotation |
  *
  * An outbox has no such start. It refuses a send that has the absent field or the member, and its relay passes on the

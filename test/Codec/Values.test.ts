@@ -105,7 +105,7 @@ const zodSchemaOf = (random: Random, depth: number): Drawn<z.ZodType> => {
       ...random(3) > 0 ? [] : [
         oneOf(random, z.date(), ...dates),
         oneOf(random, z.date().catch(dates[0]), dates[2]),
-        oneOf(random, z.date().default(() => new Date()), undefined),
+        oneOf(random, z.date().default(() => new Date(5)), undefined),
         oneOf(random, z.union([z.bigint(), z.coerce.number()]), 5n, 5),
         oneOf(random, z.union([z.date(), z.string().toLowerCase()]), dates[2], "a")
       ]

@@ -160,14 +160,6 @@ describe("what Codec.standard stores", () => {
       assert.deepStrictEqual(yield* read(schema, text), value)
     }))
 
-  it.effect("refuses a Date or a bigint whose text the schema would refuse", () =>
-    Effect.gen(function*() {
-      const cases = [[z.date(), new Date()], [v.date(), new Date()], [type("bigint"), 1n]] as const
-      for (const [schema, value] of cases) {
-        assert.include(yield* refusal(stored(schema, value)), "the schema has to accept text")
-      }
-    }))
-
   it.effect("refuses what JSON would change, though the schema accepts anything", () =>
     Effect.gen(function*() {
       const circle: Array<unknown> = []

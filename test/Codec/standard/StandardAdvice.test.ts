@@ -34,12 +34,13 @@ const spellings: Record<string, readonly [string, string, string, string]> = {
 }
 
 describe.each(eachLibrary)("the advice for %s", (_, library) => {
-  const { literal, nullable, object, optional, pipe, preprocess, text, transform, withDefault } = library
+  const { literal, object, optional, pipe, preprocess, text, transform, withDefault } = library
   const [dropping, keeping, declaring, coercing] = spellings[text["~standard"].vendor]
   const fields = { price: text }
 
   it("cures a loose object before a transform", async () => {
-    const schema = transform(library.loose(fields), seal)
+    // ArkType drops such a key, unless a later schema has a field of its name.
+    const schema = pipe(library.loose(fields), same, object({ ...fields, passwordHash: optional(text) }))
     await assertRefused(schema, row, "passwordHash", "Leave it out of the value", dropping, keeping)
     await assertStored(schema, clean)
     await assertStored(transform(object(fields), seal), row, clean)
@@ -71,17 +72,15 @@ describe.each(eachLibrary)("the advice for %s", (_, library) => {
   })
 
   it("cures a default that can't be stored", async () => {
-    const eventOf = (at: unknown) => object({ at: withDefault(nullable(at), () => new Date(0)) })
-    await assertRefused(eventOf(library.date), {}, "the default of at", "send the field", "reads back from JSON")
-    await assertStored(eventOf(library.date), { at: null })
+    const eventOf = (at: unknown) => object({ at: withDefault(at, () => new Date(0)) })
+    await assertRefused(eventOf(library.unknown), {}, "the default of at", "send the field", "reads back from JSON")
+    await assertStored(eventOf(library.unknown), { at: null })
     await assertStored(eventOf(library.coercedDate), {}, { at: epoch })
   })
 
-  it("cures a Date that the schema accepts only as a Date", async () => {
-    assert.match(whyNotStarted(object({ a: object({ at: library.date }) })), /^a\.at: JSON has only the text of a Date/)
-    assert.include(whyNotStarted(object({ at: library.date })), coercing)
-    await assertRefused(object({ at: optional(library.date) }), { at: epoch }, "at: ", "accept text")
-    await assertStored(object({ at: library.coercedDate }), { at: epoch })
+  it("cures a Date behind a preprocessor", async () => {
+    await assertRefused(preprocess(same, object({ at: library.date })), { at: epoch }, "at: ", "accept text", coercing)
+    await assertStored(preprocess(same, object({ at: library.coercedDate })), { at: epoch })
   })
 
   it("cures a key that a strict object refuses, and an object for a text", async () => {
@@ -145,8 +144,8 @@ describe("the advice", () => {
   it("cures a type that JSON lacks", async () => {
     assert.match(whyNotStarted(z.object({ tags: z.set(z.string()) })), /^tags: .*declare its JSON form/)
     await assertStored(z.object({ tags: z.array(z.string()).transform((it) => new Set(it)) }), { tags: ["a"] })
-    assert.match(whyNotStarted(z.object({ n: z.bigint() })), /^n: .*accept text for it/)
-    await assertStored(z.object({ n: z.coerce.bigint() }), { n: 1n }, { n: "1" })
+    assert.match(whyNotStarted(z.object({ n: z.bigint().catch(() => 0n) })), /^n: .*accept text for it/)
+    await assertStored(z.object({ n: z.coerce.bigint().catch(() => 0n) }), { n: 1n }, { n: "1" })
   })
 
   it("cures a key that another library drops", async () => {
@@ -167,16 +166,15 @@ describe("the advice", () => {
 })
 
 describe("a producer", () => {
-  const now = () => new Date()
+  const [now, noTags] = [() => new Date(), () => new Set<string>()]
 
   it.each<[string, AnySchema]>([
-    ["a Date before a transform", z.object({ a: z.date().transform(Number) })],
-    ["a Date with a function as its default", z.object({ a: z.date().default(now) })],
-    ["the same in valibot", v.object({ a: v.optional(v.date(), now) })],
-    ["the same in ArkType", type({ a: ["Date", "=", now] })],
+    ["a Set before a transform", z.object({ a: z.set(z.string()).transform((it) => [...it]) })],
+    ["a Set with a function as its default", z.object({ a: z.set(z.string()).default(noTags) })],
+    ["the same in valibot", v.object({ a: v.optional(v.set(v.string()), noTags) })],
+    ["the same in ArkType", type({ a: ["Set", "=", noTags] })],
     ["a Date with a function as its fallback", z.object({ a: z.date().catch(now) })],
-    ["a Date in each member", z.union([z.object({ a: z.date() }), z.object({ b: z.date() })])],
-    ["a bigint of ArkType", type({ a: "bigint" })],
+    ["a symbol in each member", z.union([z.object({ a: z.symbol() }), z.object({ b: z.symbol() })])],
     ["bytes", z.object({ a: z.instanceof(Uint8Array) })],
     ["an instance of valibot", v.object({ a: v.instance(URL) })],
     ["a Map of ArkType", type({ a: "Map" })]

@@ -12,14 +12,21 @@ const firstSeed = Number(process.env.FIRST_SEED ?? 1)
 const refusals = {
   "undeclared key": /would get the key|removes the key|refuses this further key/,
   "late default": /comes after a transform/,
-  "unstorable default": /can't be stored/,
+  "unstorable default": /can't be stored|would read another value/,
   // Another member may take the value, and break a rule itself.
   "union without a tag": /./
 }
 
 /** Undefined if the library refuses to build the schema, as ArkType does for members that overlap and have defaults. */
-const draw = (library: Library, seed: number): (Sample & Drawing) | undefined => {
-  const drawing: Drawing = { library, random: seeded(seed), isImpure: seed % 4 === 0, risks: new Set(), secrets: 0 }
+const draw = (library: Library, seed: number, dropsLooseKeys = false): (Sample & Drawing) | undefined => {
+  const drawing: Drawing = {
+    library,
+    dropsLooseKeys,
+    random: seeded(seed),
+    isImpure: seed % 4 === 0,
+    risks: new Set(),
+    secrets: 0
+  }
   try {
     return { ...sampleOf(drawing, 1 + seed % 3), ...drawing }
   } catch (thrown) {
@@ -60,9 +67,14 @@ describe.each(eachLibrary)("a drawn schema of %s", (_, library) => {
           continue
         }
         sent++
-        const outputs = [await outputOf(schema, draw(library, seed)!.value)]
+        // ArkType's own parse keeps the undeclared keys that a message leaves out.
+        const judge = draw(library, seed, library.isLooseByDefault)
+        if (judge === undefined) continue
+        const outputs = [await outputOf(judge.schema, judge.value)]
         // Another member may accept the text of a Date, and then it reads that text.
-        if (risks.has("union without a tag")) outputs.push(await outputOf(schema, JSON.parse(JSON.stringify(value))))
+        if (risks.has("union without a tag")) {
+          outputs.push(await outputOf(judge.schema, JSON.parse(JSON.stringify(value))))
+        }
         const keepsSecrets = (output: string) => secretsIn(text).every((it) => output.includes(it))
         assert.isTrue(outputs.some((it) => it !== undefined && keepsSecrets(it)), about)
         if (isImpure) continue

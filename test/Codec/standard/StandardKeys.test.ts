@@ -54,15 +54,19 @@ describe.each(eachLibrary)("a message of %s", (_, library) => {
   it.each<[string, AnySchema, unknown?]>([
     ["a record", transform(record(text), seal)],
     ["a field of any type", transform(object({ data: library.unknown }), seal), { data: row }],
-    ["a rest with a type", transform(library.withRest({ price: text }), seal)],
-    ["a loose object", loose({ price: text })],
-    ["a loose object with a transform in a field", loose({ price: transform(text, seal) })]
+    ["a rest with a type", transform(library.withRest({ price: text }), seal)]
   ])("holds all the content of %s", (_, schema, value = row) => assertStored(schema, value))
 
   it("holds the fields of both sides of an intersection", () =>
     assertStored(both(loose({ price: text }), loose({ n: number })), { n: 1, ...clean }))
 
-  it.each<[string, AnySchema, unknown, string]>([
+  it("holds the undeclared keys of a loose object, unless that is the library's default", async () => {
+    for (const price of [text, transform(text, seal)]) {
+      await assertStored(loose({ price }), row, library.isLooseByDefault ? clean : row)
+    }
+  })
+
+  const looseCases: ReadonlyArray<[string, AnySchema, unknown, string]> = [
     ["directly", transform(loose({ price: text }), seal), row, "passwordHash"],
     [
       "in a field",
@@ -72,7 +76,9 @@ describe.each(eachLibrary)("a message of %s", (_, library) => {
     ],
     ["as bytes", transform(loose({ price: text }), seal), { ...clean, photo: Buffer.alloc(1) }, "photo"],
     ["that looks like data", transform(loose({ price: text }), seal), { ...clean, "a@example.com": 1 }, "*"]
-  ])(
+  ]
+
+  it.each(library.isLooseByDefault ? [] : looseCases)(
     "is refused if a transform would get an undeclared key of a loose object: %s",
     (_, schema, value, path) =>
       assertRefused(schema, value, `would get the key ${path}, which the schema doesn't declare`)
@@ -218,6 +224,42 @@ describe("a message", () => {
       /^the value (can't be written as JSON: (next\.){3}.*has no end$|doesn't fit its schema: (next\.){3})/
     )
     assert.notInclude(error, passwordHash)
+  })
+})
+
+describe("a message of ArkType's default objects", () => {
+  const [Row, Priced] = [type({ price: "string", passwordHash: "string" }), type({ price: "string" })]
+  const id = "0193e0a4-7c1e-7000-8000-000000000001"
+
+  it.each<[string, AnySchema, unknown?, unknown?]>([
+    ["an object", Priced],
+    ["omit", Row.omit("passwordHash")],
+    ["pick", Row.pick("price")],
+    ["an instance", Priced, new Entity()],
+    ["before a morph", Priced.pipe(seal)],
+    ["within a field before a morph", type({ a: Priced.array() }).pipe(seal), { a: [row] }, { a: [clean] }],
+    ["within an object that deletes", type({ "+": "delete", a: Priced }), { a: row }, { a: clean }],
+    ["a member", Priced.or({ n: "number" })],
+    ["a record", type({ "[string]": Priced }), { a: row }, { a: clean }],
+    ["a record of some keys", type({ "[string.uuid]": Priced }), { [id]: row, passwordHash }, { [id]: clean }],
+    [
+      "a recursion",
+      scope({ a: { price: "string", "next?": "a" } }).export().a,
+      { ...row, next: row },
+      { ...clean, next: clean }
+    ]
+  ])(
+    "holds only the declared fields: %s",
+    (_, schema, value = row, stored = clean) => assertStored(schema, value, stored)
+  )
+
+  it("holds the further keys that it declares", () =>
+    assertStored(type({ price: "string", "[string]": "unknown" }), row))
+
+  it("is refused, and doesn't lose a key, if only a schema after a morph declares it", async () => {
+    const schema = type({ a: Priced }).pipe(same, type({ a: { price: "string", "note?": "string" } }))
+    await assertRefused(schema, { a: { ...clean, note: "n" } }, "would get the key a.note")
+    await assertStored(schema, { a: row }, { a: clean })
   })
 })
 

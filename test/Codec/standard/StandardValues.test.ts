@@ -256,15 +256,46 @@ describe("the values of Codec.standard", () => {
     class User {
       name = "a"
       password = "s"
-      get initial() {
-        return this.name[0]
-      }
       toJSON() {
         return { name: this.name, more: 1 }
       }
     }
-    const schema = z.object({ name: z.string(), password: z.string(), initial: z.string() }).partial()
+    const schema = z.object({ name: z.string(), password: z.string() }).partial()
     assert.deepInclude(send(schema, new User()), { json: { name: "a" }, warnings: [] })
+  })
+
+  class Invoice {
+    net = 10
+    currency = "CHF"
+    get gross() {
+      return this.net * 1.2
+    }
+    get note(): string | undefined {
+      return undefined
+    }
+    toJSON() {
+      return { net: this.net }
+    }
+  }
+
+  it.each<[string, AnySchema, string?]>([
+    ["a required getter", z.object({ gross: z.number() })],
+    ["an optional one", z3.object({ gross: z3.number().optional() })],
+    ["one with a default", v.object({ gross: v.optional(v.number(), 0) })],
+    ["the same in ArkType", type({ gross: "number = 0" })],
+    ["one with a fallback", z.object({ gross: z.number().catch(0) })],
+    [
+      "one that a preprocessor gets",
+      z.preprocess((it) => it, z.object({ net: z.number(), gross: z.number().optional() }))
+    ],
+    ["a field that a default would replace", z.object({ currency: z.string().default("EUR") }), "currency"]
+  ])("are refused if their toJSON leaves out %s", (_, schema, field = "gross") => {
+    assert.match(whyNotEncoded(Codec.standard(schema), new Invoice()), RegExp(`${field}: .*its toJSON leaves it out`))
+  })
+
+  it("are sent if their toJSON leaves out only an undeclared getter, or one without a value", () => {
+    const schema = z.object({ net: z.number(), note: z.string().default("none") })
+    assert.deepStrictEqual(send(schema, new Invoice()).json, { net: 10, note: "none" })
   })
 
   class Counter extends Point {
@@ -284,7 +315,7 @@ describe("the values of Codec.standard", () => {
     ["zod", z.object({ n: z.number().default(0) }), { n: 5 }],
     ["zod 3", z3.object({ n: z3.number() }), { n: 5 }],
     ["valibot", v.object({ n: v.optional(v.number(), 0) }), { n: 5 }],
-    ["ArkType", type({ n: "number = 0" }), { x: 1, n: 5 }],
+    ["ArkType", type({ n: "number = 0" }), { n: 5 }],
     ["within a getter", z.object({ next: z.object({ at: z.coerce.date() }) }), { next: { at: date } }],
     ["not by another object's field", z.looseObject({ other: z.object({ n: z.number() }).optional() }), { x: 1 }]
   ])("keep the getters that the schema reads: %s", (_, schema, back) => {
@@ -294,7 +325,7 @@ describe("the values of Codec.standard", () => {
   const endless: z.ZodType = z.object({ x: z.number(), next: z.lazy(() => endless).optional() })
 
   it.each([
-    ["at: this string is refused", z.object({ x: z.number(), at: z.date().optional() })],
+    ["at: this string is refused", z.object({ x: z.number(), at: z.number().optional() })],
     ["has no end", endless]
   ])(
     "are refused if a getter can't be stored: %s",

@@ -5,6 +5,8 @@ import { camelCase, randomId, same, seal } from "./sending.ts"
 
 export interface Drawing {
   readonly library: Library
+  /** Whether an object with undeclared keys drops them although it is drawn as a loose one. */
+  readonly dropsLooseKeys: boolean
   readonly random: Random
   /** Whether a transform may add the time or a random number. */
   readonly isImpure: boolean
@@ -27,7 +29,7 @@ const secretOf = (drawing: Drawing) => `secret-${++drawing.secrets}!`
 
 export const secretsIn = (text: string): ReadonlyArray<string> => text.match(/secret-\d+!/g) ?? []
 
-/** None drops a declared field, because a message holds those in any case. */
+/** None drops a declared field, because that fails the send. */
 const transformOf = ({ isImpure, random }: Drawing): Change =>
   pick<Change>(random, [
     same,
@@ -110,7 +112,9 @@ const objectOf = (drawing: Drawing, depth: number, fate: Fate, own: Readonly<Rec
   const given = fields.flatMap(([name, { value }]) => value === undefined ? [] : [[name, value]])
   const holder = random(4) === 0 ? new Entity() : {}
   return {
-    schema: library[mode](Object.fromEntries(fields.map(([name, { schema }]) => [name, schema]))),
+    schema: library[mode === "loose" && drawing.dropsLooseKeys ? "object" : mode](
+      Object.fromEntries(fields.map(([name, { schema }]) => [name, schema]))
+    ),
     value: Object.assign(holder, Object.fromEntries(given), hasSecret ? { secret: secretOf(drawing) } : {})
   }
 }

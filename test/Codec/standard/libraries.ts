@@ -13,14 +13,17 @@ export interface Library {
   readonly text: Schema
   readonly number: Schema
   readonly unknown: Schema
-  /** Accepts only a `Date`, and no JSON. */
+  /** These two accept no JSON. */
   readonly date: Schema
+  readonly bigint: Schema
   /** Accepts a `Date` and its text. */
   readonly coercedDate: Schema
   readonly literal: (value: string) => Schema
   /** Drops undeclared keys. */
   readonly object: (fields: Fields) => Schema
+  /** Passes undeclared keys on. That is ArkType's default, so its messages don't hold them. */
   readonly loose: (fields: Fields) => Schema
+  readonly isLooseByDefault?: boolean
   readonly strict: (fields: Fields) => Schema
   /** Declares that all other keys hold text. */
   readonly withRest: (fields: Fields) => Schema
@@ -49,6 +52,7 @@ const zodOf = (z: any): Omit<Library, "withDefault"> => ({
   number: z.number(),
   unknown: z.unknown(),
   date: z.date(),
+  bigint: z.bigint(),
   coercedDate: z.coerce.date(),
   literal: z.literal,
   object: (fields) => z.object(fields),
@@ -79,6 +83,7 @@ export const libraries = {
     number: v.number(),
     unknown: v.unknown(),
     date: v.date(),
+    bigint: v.bigint(),
     coercedDate: v.pipe(v.unknown(), v.toDate()),
     literal: (value) => v.literal(value),
     object: (fields) => v.object(fields),
@@ -105,10 +110,12 @@ export const libraries = {
     number: type("number"),
     unknown: type("unknown"),
     date: type("Date"),
+    bigint: type("bigint"),
     coercedDate: type("Date | string.date.parse"),
     literal: (value) => type.unit(value),
     object: (fields) => type.raw({ "+": "delete", ...fields }),
     loose: (fields) => type.raw(fields),
+    isLooseByDefault: true,
     strict: (fields) => type.raw({ "+": "reject", ...fields }),
     withRest: (fields) => type.raw({ "[string]": "unknown", ...fields }),
     list: (item) => item.array(),

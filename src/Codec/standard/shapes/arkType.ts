@@ -28,15 +28,17 @@ const ofSequence = (schema: Node, { postfix, tuple, variadic }: Node): Shape => 
 
 const ofStructure = (schema: Node, { index = [], props, sequence, undeclared }: Node): Shape => {
   if (sequence !== undefined) return ofSequence(schema, sequence)
-  // The shapes have no words for a signature that covers only some keys.
-  if (index.some((it: Node) => it.signature.domain !== "string")) return { kind: "foreign", schema }
+  const isPartial = index.some((it: Node) => it.signature.domain !== "string")
+  // The shapes have no words for a key that several signatures cover.
+  if (isPartial && index.length > 1) return { kind: "foreign", schema }
   const fieldOf = ({ inner, key, kind, value }: Node) =>
     [key, kind === "required" ? shapeOfArkType(value) : optionalOf(value, inner)] as const
   const fields = () => props.map(fieldOf)
-  if (index.length > 0) {
-    return { ...objectOf(schema, fields, shapeOfArkType(index[0].value)), takesLists: props.length === 0 }
-  }
-  return objectOf(schema, fields, undeclared === "delete" ? "drop" : undeclared === "reject" ? "refuse" : "loose")
+  const others = undeclared === "delete" ? "drop" : undeclared === "reject" ? "refuse" : "ignore"
+  if (index.length === 0) return objectOf(schema, fields, others)
+  const [{ signature }, entry] = [index[0], shapeOfArkType(index[0].value)]
+  const record = { ...objectOf(schema, fields, entry), takesLists: props.length === 0 }
+  return isPartial ? { ...record, othersFor: (key) => signature.allows(key) ? entry : others } : record
 }
 
 const ofMorph = (schema: Node, { children: [first], morphs }: Node): Shape => {

@@ -1,6 +1,13 @@
 /** What the readers of all libraries share. */
 import { memoize } from "../../effectSchema/members.ts"
-import type { AnySchema, DefaultShape, ObjectShape, ScalarShape, Shape } from "./shape.ts"
+import {
+  type AnySchema,
+  type DefaultShape,
+  hasFunction,
+  type ObjectShape,
+  type ScalarShape,
+  type Shape
+} from "./shape.ts"
 
 /** An object of a library. No library promises how it keeps its parts, so they have no types here. */
 export type Node = AnySchema & Readonly<Record<string, any>>
@@ -39,6 +46,12 @@ export const wrapperOf = (schema: AnySchema, inner: Shape, keeps: ReadonlyArray<
   inner,
   keeps
 })
+
+/** A field whose functions make nothing of an absent key, because its object doesn't ask them. */
+export const keepingAbsence = (shape: Shape): Shape =>
+  hasFunction(shape)
+    ? { kind: "wrapper", schema: shape.schema, inner: shape, keeps: [], keepsAbsence: true }
+    : shape
 
 /** Reads the shape within at its first use, because a schema may contain itself. */
 export const lazyOf = (schema: AnySchema, read: () => Shape): Shape => {
@@ -93,8 +106,9 @@ export const pipeOf = (
     return pipeOf(schema, steps[0], steps.slice(1), (count) => frontOf(count + 1))
   }
   const later = steps.filter(isSchema)
-  const front = later.length === 0 ? schema : frontOf(steps.indexOf(later[0]))
-  return { kind: "function", schema, inner: first, later, isDirect: isSchema(steps[0]), front }
+  const count = steps.findIndex(isSchema)
+  const [front, goesOn] = count < 0 ? [schema, false] : [frontOf(count), count < steps.length - 1]
+  return { kind: "function", schema, inner: first, later, isDirect: count === 0, goesOn, front }
 }
 
 export const transformOf = (schema: AnySchema, inner: Shape): Shape => pipeOf(schema, inner, ["function"], () => schema)

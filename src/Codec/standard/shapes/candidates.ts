@@ -2,6 +2,7 @@
 import { isObjectOrArray } from "effect/Predicate"
 import { memoize } from "../../effectSchema/members.ts"
 import { fieldOf, isInstance } from "../json.ts"
+import { valueOfText } from "../textForms.ts"
 import { coreOf, layersOf, type ObjectShape, type ScalarShape, type Shape, type UnionShape } from "./shape.ts"
 
 /** How much of an object to look at. */
@@ -15,8 +16,11 @@ const tagOf = memoize(({ fields }: ObjectShape): ReadonlyArray<Field> => {
   return [...fields()].filter((it) => countOf(it) > 0).sort((a, b) => countOf(a) - countOf(b)).slice(0, 1)
 })
 
-const scalarMayAccept = ({ isCoerced, type, values }: ScalarShape, value: unknown): boolean =>
-  isCoerced === true || (values?.includes(value) ?? (type === "instance" ? isInstance(value) : type === typeof value))
+const scalarMayAccept = (shape: ScalarShape, value: unknown): boolean => {
+  const { isCoerced, type, values } = shape
+  if (isCoerced === true || (typeof value === "string" && valueOfText(shape, value) !== undefined)) return true
+  return values?.includes(value) ?? (type === "instance" ? isInstance(value) : type === typeof value)
+}
 
 const fieldsMayFit = (fields: Iterable<Field>, value: object): boolean => {
   for (const [name, shape] of fields) {
@@ -28,7 +32,7 @@ const fieldsMayFit = (fields: Iterable<Field>, value: object): boolean => {
   return true
 }
 
-/** False if a shape surely refuses a value. */
+/** False if a shape surely refuses a value, and the `Date` or `bigint` that has this value as its text. */
 export const mayAccept = (shape: Shape, value: unknown, look: Look = "fields"): boolean => {
   switch (shape.kind) {
     case "scalar":

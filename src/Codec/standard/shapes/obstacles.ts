@@ -2,6 +2,7 @@
 import { pathTo } from "../../mismatch.ts"
 import { errorAt, type Finding } from "../../registry/topicRules.ts"
 import { lateDefaultProblem, typeWithoutJsonProblem } from "../advice.ts"
+import { isStoredAsText } from "../textForms.ts"
 import { lateDefaultsOf, layersOf, namelessPartsOf, pathsWithin, type Shape } from "./shape.ts"
 
 const hasLateDefault = (shape: Shape): boolean =>
@@ -20,16 +21,17 @@ const lateDefaultsIn = (root: Shape): ReadonlyArray<string> =>
     shape.kind === "function" ? lateDefaultsOf(shape).map((late) => late === "" ? path : pathTo(path, late)) : []
   )
 
-/** The parts that every value needs, and that accept no JSON, such as a required `z.date()`. */
-const typesWithoutJsonIn = (root: Shape): ReadonlyArray<Finding> => {
+/** The parts that every value needs, and that accept no JSON, such as a required `z.set()`. Within a fallback, a `Date` is one too. */
+const typesWithoutJsonIn = (root: Shape, schema = root.schema, isInFallback = false): ReadonlyArray<Finding> => {
   const known = new Map<Shape, ReadonlyArray<Finding>>()
   const inField = ([name, field]: readonly [string, Shape]) =>
     find(field).map(({ message, path }) => errorAt(path === "" ? name : pathTo(name, path), message))
   const search = (shape: Shape): ReadonlyArray<Finding> => {
     switch (shape.kind) {
       case "scalar": {
-        const hasJson = shape.isCoerced || ["string", "number", "boolean", "literal"].includes(shape.type)
-        return hasJson ? [] : [errorAt("", typeWithoutJsonProblem(root.schema, shape.type))]
+        const hasJson = shape.isCoerced || ["string", "number", "boolean", "literal"].includes(shape.type) ||
+          (isStoredAsText(shape) && !isInFallback)
+        return hasJson ? [] : [errorAt("", typeWithoutJsonProblem(schema, shape.type))]
       }
       case "object":
         return [...shape.fields()].flatMap(inField)
@@ -48,7 +50,7 @@ const typesWithoutJsonIn = (root: Shape): ReadonlyArray<Finding> => {
         return find(stored).length === 0 || shape.isConstant() ? [] : find(stored)
       }
       case "fallback":
-        return shape.isConstant() ? [] : find(shape.inner)
+        return shape.isConstant() ? [] : isInFallback ? find(shape.inner) : typesWithoutJsonIn(shape, schema, true)
       case "function":
         return find(shape.inner)
       case "open":

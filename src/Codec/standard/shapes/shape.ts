@@ -35,8 +35,13 @@ export interface ObjectShape extends Runnable {
   readonly kind: "object"
   /** Read at their first use, because a schema may contain itself. */
   readonly fields: () => ReadonlyMap<string, Shape>
-  /** A shape declares the other keys, as in a record. A loose object merely tolerates them. */
-  readonly others: Shape | "drop" | "refuse" | "loose"
+  /**
+   * A shape declares the other keys, as in a record. A loose object asks to keep them without a type. ArkType's default is to ignore
+   * them, so it passes them on although nobody has asked for them.
+   */
+  readonly others: Shape | "drop" | "refuse" | "loose" | "ignore"
+  /** Takes the place of `others` if that declares only some keys, such as those with a prefix. */
+  readonly othersFor?: (key: string) => ObjectShape["others"]
   /** Whether a list counts as a record with the keys 0, 1 and so on, as in ArkType. */
   readonly takesLists?: boolean
 }
@@ -65,6 +70,8 @@ export interface WrapperShape extends Runnable {
   readonly kind: "wrapper"
   readonly inner: Shape
   readonly keeps: ReadonlyArray<unknown>
+  /** Whether an object ignores what the functions of this field make of an absent key. An `undefined` that is given still counts. */
+  readonly keepsAbsence?: boolean
 }
 
 export interface DefaultShape extends Runnable {
@@ -94,6 +101,8 @@ export interface FunctionShape extends Runnable {
   readonly later: ReadonlyArray<Shape>
   /** Whether the first of `later` gets the output of `inner`, without a function between them. */
   readonly isDirect: boolean
+  /** Whether a further function or schema gets the output of the first of `later`. */
+  readonly goesOn: boolean
   /** Runs all that comes before the first of `later`. */
   readonly front: AnySchema
 }
@@ -130,11 +139,17 @@ export const layersOf = memoize((root: Shape): ReadonlyArray<Shape> => {
   return [...layers]
 })
 
+export const hasFunction = (shape: Shape): boolean => layersOf(shape).some(({ kind }) => kind === "function")
+
 /** The shape within all wrappers, defaults and functions, which is the first to look into a value. */
 export const coreOf = (shape: Shape): Shape => "inner" in shape ? coreOf(shape.inner) : shape
 
 export const isRecord = (shape: Shape): shape is ObjectShape & { readonly others: Shape } =>
   shape.kind === "object" && typeof shape.others === "object" && shape.fields().size === 0
+
+/** What an object does with a key that is not one of its fields. */
+export const restFor = (shape: Pick<ObjectShape, "others" | "othersFor">, key: string): ObjectShape["others"] =>
+  shape.othersFor?.(key) ?? shape.others
 
 /** The shapes that some shapes declare for a key of an object. */
 export const fieldsNamed = (shapes: ReadonlyArray<Shape>, key: string): ReadonlyArray<Shape> =>

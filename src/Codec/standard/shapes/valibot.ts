@@ -5,6 +5,7 @@ import {
   defaultOf,
   fieldsOf,
   instanceOf,
+  keepingAbsence,
   lazyOf,
   literalOf,
   type Node,
@@ -84,9 +85,9 @@ const withoutFallback = (node: Node): AnySchema => {
 /** For an absent key, an object looks at the field's outermost default, and then takes its fallback without running the field. */
 const ofField = (node: Node): Shape => {
   const shape = shapeOfValibot(node)
-  const hasDefault = node.default !== undefined && ["optional", "exact_optional", "nullish"].includes(node.type)
-  return hasDefault || node.fallback === undefined
-    ? shape
+  if (node.default !== undefined && ["optional", "exact_optional", "nullish"].includes(node.type)) return shape
+  return node.fallback === undefined
+    ? keepingAbsence(shape)
     : { ...defaultOf(node, shape, node.fallback), isInput: false }
 }
 

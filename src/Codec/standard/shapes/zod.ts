@@ -7,6 +7,7 @@ import {
   defaultOf,
   fieldsOf,
   instanceOf,
+  keepingAbsence,
   lazyOf,
   literalOf,
   type Node,
@@ -66,15 +67,25 @@ const fillsAbsence = (schema: Node, inner: Node): boolean => {
 const wrapsConstant = (make: object, wrapper: unknown = "() => catchValue"): boolean =>
   "~constantCatch" in make || String(make) === String(wrapper)
 
+/** A default may be a deadline or the start of a period, such as a year from now. */
+const nearMillis = 400 * 86_400_000
+
+/** Whether a text has a time near the present: as a date, or as a count of seconds or of their thousandths down to nanoseconds. */
+const hasPresentTime = (text: string): boolean => {
+  const dates = text.matchAll(/(?<!\d)(\d{4})(?:-|(?=\d{5}))(\d\d)/g).map(([, y, m]) => Date.parse(`${y}-${m}`))
+  const counts = text.matchAll(/\d{9,}/g).flatMap(([digits]) => [1e3, 1, 1e-3, 1e-6].map((it) => it * Number(digits)))
+  return [...dates, ...counts].some((millis) => Math.abs(millis - Date.now()) < nearMillis)
+}
+
 /**
  * The one guess, for zod 4.0 to 4.6, which don't show whether a default is a function. It matters only for a default that can't be
- * stored. A date or a long number may be the time, which doesn't change between draws, unless each draw gives the same instance.
+ * stored. A value near the present may be the time, which doesn't change between draws, unless each draw gives the same instance.
  */
 const seemsConstant = (make: () => unknown): boolean => {
   const draws = Array.from({ length: 32 }, () => make())
   if (draws.every((it) => typeof it === "object" && it === draws[0])) return true
   const [text, ...others] = new Set(draws.map((it) => inspect(it, { depth: null })))
-  return others.length === 0 && !/\d{9}|\d{4}-\d\d/.test(text)
+  return others.length === 0 && !hasPresentTime(text)
 }
 
 const isConstantDefault = (schema: Node, def: Def): boolean => {
@@ -122,6 +133,12 @@ const ofEffect = (schema: Node, { effect, schema: inner }: Def): Shape => {
   return pipeOf(schema, anything, ["function", shape], () => thenCalling(anything.schema, effect.transform))
 }
 
+/** For an absent key, an object of zod 4 ignores what a field makes whose input and output are both optional. */
+const ofField = (schema: Node): Shape =>
+  schema._zod?.optin === "optional" && schema._zod.optout === "optional"
+    ? keepingAbsence(shapeOfZod(schema))
+    : shapeOfZod(schema)
+
 const ofDef = (schema: Node, def: Def): Shape => {
   const type = typeOf(schema)
   const scalar = scalarTypes[type]
@@ -145,7 +162,7 @@ const ofDef = (schema: Node, def: Def): Shape => {
     case "custom":
       return instanceOf(schema, schema._zod.bag.Class ?? Object)
     case "object":
-      return objectOf(schema, () => fieldsOf(isZod3(schema) ? def.shape() : def.shape, shapeOfZod), othersOf(def))
+      return objectOf(schema, () => fieldsOf(isZod3(schema) ? def.shape() : def.shape, ofField), othersOf(def))
     case "record": {
       if (def.mode === "loose") return { kind: "foreign", schema }
       const value = shapeOfZod(def.valueType)

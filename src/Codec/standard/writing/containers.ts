@@ -1,6 +1,7 @@
 /** Writes objects and lists. It decides which keys a message holds, and never reads one that an object drops. */
 import { type PlainObject, setOwn } from "../../plainData.ts"
 import { classOf, fieldOf, isInstance } from "../json.ts"
+import { outlineOf } from "../outline.ts"
 import { mayAccept } from "../shapes/candidates.ts"
 import {
   anything,
@@ -9,12 +10,13 @@ import {
   type ListShape,
   noKeys,
   type ObjectShape,
+  restFor,
   type Shape
 } from "../shapes/shape.ts"
-import type { Soon } from "../soon.ts"
+import { mapSoon, type Soon } from "../soon.ts"
 import { partIn } from "./forms.ts"
 import type { Part, Write } from "./part.ts"
-import { instanceOnly, otherType, refusalOf, strictKey, undeclaredKey, unwritable } from "./refusals.ts"
+import { hiddenField, instanceOnly, otherType, refusalOf, strictKey, undeclaredKey, unwritable } from "./refusals.ts"
 
 /** Reads and writes one field or item. The result is a promise if a schema within it waits. */
 const writeAt = (write: Write, shape: Shape, holder: Part, key: string | number, isOwn = true): unknown => {
@@ -65,11 +67,17 @@ const writeList = (write: Write, { items, others }: Pick<ListShape, "items" | "o
   return waits ? Promise.all(json).then((all) => withoutGaps(all, part)) : withoutGaps(json, part)
 }
 
+/** Whether a schema after a function that gets this part has a field of that name, at any depth. The function may move the key there. */
+const isDeclaredLater = (part: Part | undefined, key: string): boolean =>
+  part?.functionGets !== undefined &&
+  (part.receiver?.later.some(({ schema }) => outlineOf(schema).fields.has(key)) || isDeclaredLater(part.parent, key))
+
 /** The shape for a key that is no field, or undefined if the message leaves it out. */
 const shapeOfOther = (others: ObjectShape["others"], holder: Part, key: string): Shape | undefined => {
   const isRaw = holder.functionGets === "raw"
   if (typeof others === "object" && !isRaw) return others
   if (others === "drop" && !isRaw) return undefined
+  if (others === "ignore" && !isRaw && !isDeclaredLater(holder, key)) return undefined
   if (others === "loose" && holder.functionGets === undefined) return anything
   const given = (holder.value as PlainObject)[key]
   if (given === undefined) return undefined
@@ -85,19 +93,17 @@ const settled = async (json: PlainObject): Promise<PlainObject> => {
   return Object.fromEntries(keys.map((key, i) => [key, parts[i]]).filter(([, part]) => part !== undefined))
 }
 
+type Keyed = Pick<ObjectShape, "fields" | "others" | "othersFor">
+
 /** The keys keep the order of the value. Defaults and getters follow. */
-const writeObject = (
-  write: Write,
-  { fields, others }: Pick<ObjectShape, "fields" | "others">,
-  part: Part
-): Soon<unknown> => {
-  const [declared, keys] = [fields(), Object.keys(part.value as object)]
+const writeObject = (write: Write, object: Keyed, part: Part): Soon<unknown> => {
+  const [declared, keys] = [object.fields(), Object.keys(part.value as object)]
   const json: PlainObject = {}
   let [missing, waits] = [declared.size, false]
   for (const key of keys) {
     const field = declared.get(key)
     if (field !== undefined) missing--
-    const shape = field ?? shapeOfOther(others, part, key)
+    const shape = field ?? shapeOfOther(restFor(object, key), part, key)
     const written = shape && writeAt(write, shape, part, key)
     waits ||= written instanceof Promise
     if (written !== undefined) setOwn(json, key, written)
@@ -112,6 +118,28 @@ const writeObject = (
   }
   return waits ? settled(json) : json
 }
+
+/**
+ * Whether a `toJSON` has lost a declared field of its object. It may hide a stored one on purpose, such as a password, so that counts
+ * only if a default has taken its place in `json`.
+ */
+const isLost = ({ given, value }: Part, key: string, json: PlainObject): boolean => {
+  if (fieldOf(value as object, key) !== undefined) return false
+  const isStored = "value" in (Object.getOwnPropertyDescriptor(given, key) ?? {})
+  if (isStored && !Object.hasOwn(json, key)) return false
+  const hidden = fieldOf(given as object, key)
+  return hidden !== undefined && typeof hidden !== "function"
+}
+
+/** Writes the object that a `toJSON` has given. */
+const writeForm = (write: Write, object: Keyed, part: Part): Soon<unknown> =>
+  mapSoon(writeObject(write, object, part), (json) => {
+    const lost = object.fields().keys().find((key) => isLost(part, key, json as PlainObject))
+    if (lost !== undefined) throw hiddenField(part, lost)
+    return json
+  })
+
+const hasForm = ({ given, value }: Part): boolean => given !== value && "toJSON" in (given as object)
 
 const noFields: ReadonlyMap<string, Shape> = new Map()
 
@@ -135,10 +163,10 @@ export const writeContainer = (write: Write, shape: Shape, part: Part): Soon<unk
   }
   const object = shape.kind === "object" ? shape : undeclared
   // An object that picks its fields reads them from any instance, such as the `message` of an Error.
-  const picksFields = object?.others === "drop" && functionGets !== "raw"
+  const picksFields = (object?.others === "drop" || object?.others === "ignore") && functionGets !== "raw"
   if (!picksFields && isInstance(value) && classOf(value) !== "Object") {
     throw unwritable(part, `JSON has no ${classOf(value)}; use a plain object, an array or text`)
   }
-  if (object !== undefined) return writeObject(write, object, part)
+  if (object !== undefined) return hasForm(part) ? writeForm(write, object, part) : writeObject(write, object, part)
   throw shape.kind === "scalar" && shape.type === "instance" && isInstance(value) ? instanceOnly(part) : otherType(part)
 }

@@ -2,12 +2,14 @@
  * Stores defaults and fallbacks, so that all consumers get the same id or time. One that the field doesn't read back is left to the
  * consumers if it is a constant, and otherwise fails the send.
  */
-import { isObjectOrArray } from "effect/Predicate"
+import { isNullish, isObjectOrArray } from "effect/Predicate"
 import { isEqual, isJsonScalar } from "../json.ts"
 import {
+  anything,
   coreOf,
   type DefaultShape,
   type FallbackShape,
+  hasFunction,
   layersOf,
   type Shape,
   varyingDefaultsIn
@@ -20,12 +22,20 @@ import type { Part, Write } from "./part.ts"
 import { changedByJson, Refusal, unstorableDefault } from "./refusals.ts"
 import { acceptsGiven, acceptsJson, readingOf } from "./runs.ts"
 
-/** The JSON of a value that the schema has made, if `shape` reads it back. An input only has to be accepted, and to keep its types. */
+interface Made {
+  readonly value: unknown
+  /** An input only has to be accepted, and to keep its types. */
+  readonly isInput: boolean
+  /** Whether the shape may rely on the reader to restore a `Date` or a `bigint`. */
+  readonly isRestored: boolean
+}
+
+/** The JSON of a value that the schema has made, if `shape` reads it back. */
 function* storedFormOf(
   write: Write,
   shape: Shape,
   part: Part,
-  made: { readonly value: unknown; readonly isInput: boolean }
+  made: Made
 ): Steps<{ readonly json: unknown } | undefined> {
   const warnings: Array<string> = []
   let json: unknown
@@ -35,7 +45,7 @@ function* storedFormOf(
     if (thrown instanceof Refusal) return undefined
     throw thrown
   }
-  const back = yield* readingOf(shape.schema, json)
+  const back = yield* readingOf(made.isRestored ? shape : anything, json, shape.schema)
   const isSame = back.problem === undefined && (made.isInput ? warnings.length === 0 : isEqual(made.value, back.value))
   return isSame ? { json } : undefined
 }
@@ -48,16 +58,18 @@ function* writeDefault(write: Write, shape: DefaultShape, part: Part, empty: unk
   if (isInput && (value === undefined || isJsonScalar(value))) {
     return yield* awaited(write(inner, replaced(part, value)))
   }
-  const stored = yield* storedFormOf(write, inner, part, { value, isInput })
-  if (stored !== undefined) return stored.json
   // The defaults within also apply to a default that is an input.
-  if (isInput ? varyingDefaultsIn(shape).length === 0 : shape.isConstant()) return empty
+  const isConstant = isInput ? varyingDefaultsIn(shape).length === 0 : shape.isConstant()
+  // A constant isn't worth a text that only a restoring reader accepts.
+  const stored = yield* storedFormOf(write, inner, part, { value, isInput, isRestored: !isConstant })
+  if (stored !== undefined) return stored.json
+  if (isConstant) return empty
   throw unstorableDefault(part)
 }
 
 function* writeUnlessEmptied(write: Write, shape: DefaultShape, part: Part): Steps<unknown> {
   const json = yield* awaited(write(shape.inner, part))
-  const output = yield* readingOf(shape.inner.schema, json)
+  const output = yield* readingOf(shape.inner, json)
   return output.problem === undefined && output.value === undefined
     ? yield* writeDefault(write, shape, part, json)
     : json
@@ -74,6 +86,22 @@ export const writeWithDefault = (write: Write, shape: DefaultShape, part: Part):
     : write(shape.inner, part)
 }
 
+/** Whether a function within a shape may get `undefined` or `null`. */
+export const isNothingFor = (shape: Shape, { functionGets, staysEmpty, value }: Part): boolean =>
+  isNullish(value) && !staysEmpty && functionGets !== "raw" && hasFunction(shape)
+
+/**
+ * What a function makes of `undefined` or `null` is a default too, and takes the place of their `json`. Nobody can tell whether it is a
+ * constant, so one that `shape` doesn't read back is left to the consumers.
+ */
+export function* writeMade(write: Write, shape: Shape, part: Part, json: unknown): Steps<unknown> {
+  if (!isNullish(json)) return json
+  const made = yield* readingOf(shape, json)
+  if (made.problem !== undefined || isNullish(made.value)) return json
+  const stored = yield* storedFormOf(write, shape, part, { value: made.value, isInput: false, isRestored: true })
+  return stored === undefined ? json : stored.json
+}
+
 interface Attempt {
   /** Whether the shape accepts `json`. */
   readonly fits: boolean
@@ -83,12 +111,13 @@ interface Attempt {
 }
 
 /** Writes a part by the shape within a fallback. It fails if the fallback would take over only because the value has become JSON. */
-function* attempt(write: Write, shape: Shape, part: Part): Steps<Attempt> {
+function* attempt(write: Write, fallback: FallbackShape, part: Part): Steps<Attempt> {
+  const shape = fallback.inner
   const warnings: Array<string> = []
   let result: Attempt
   try {
     const json = yield* awaited(write(shape, { ...part, warnings }))
-    result = { fits: yield* acceptsJson(shape, json), json }
+    result = { fits: yield* acceptsJson(shape, json, fallback), json }
   } catch (thrown) {
     if (!(thrown instanceof Refusal) || thrown.isFinal) throw thrown
     result = { fits: false, refusal: thrown }
@@ -101,16 +130,20 @@ function* attempt(write: Write, shape: Shape, part: Part): Steps<Attempt> {
 
 export function* writeWithFallback(write: Write, shape: FallbackShape, part: Part): Steps<unknown> {
   const { given, value } = part
-  const { fits, json, refusal } = yield* attempt(write, shape.inner, part)
+  const { fits, json, refusal } = yield* attempt(write, shape, part)
   // A later release of the schema may know a refused value, so that stays if all consumers replace it alike.
   if (fits || (shape.isConstant() && json !== undefined)) return json
   // A fallback may stand in for a value of another type, but it would hide the loss of a whole object for one of its keys.
   const isOfType = isObjectOrArray(value) && coreOf(shape).kind === (Array.isArray(value) ? "list" : "object")
   if (refusal !== undefined && (isOfType || part.functionGets === "raw")) throw refusal
   if (part.functionGets === "raw") return json
-  const made = yield* (refusal ? awaited(read(shape.schema, copyGiven(given))) : readingOf(shape.schema, json))
+  const made = yield* (refusal ? awaited(read(shape.schema, copyGiven(given))) : readingOf(shape, json))
   if (made.problem === undefined) {
-    const stored = yield* storedFormOf(write, shape.inner, part, { value: made.value, isInput: false })
+    const stored = yield* storedFormOf(write, shape.inner, part, {
+      value: made.value,
+      isInput: false,
+      isRestored: false
+    })
     if (stored !== undefined) return stored.json
   }
   if (!shape.isConstant()) throw unstorableDefault(part)

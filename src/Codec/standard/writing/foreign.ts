@@ -29,17 +29,17 @@ const otherKeyOf = (json: unknown, output: unknown): Keys | undefined => {
   return undefined
 }
 
-export function* writeForeign(write: Write, { schema }: ForeignShape, part: Part): Steps<unknown> {
+export function* writeForeign(write: Write, shape: ForeignShape, part: Part): Steps<unknown> {
   // The schema may convert the text of a Date, so that is no reason to warn.
   const whole: Part = { ...part, receiver: undefined, warnings: [] }
   const json = yield* awaited(write(anything, whole))
-  const output = yield* awaited(validateOf(schema)(copyJson(json), JSON.stringify(json).length))
+  const output = yield* awaited(validateOf(shape.schema)(copyJson(json), JSON.stringify(json).length))
   if (output.problem !== undefined) throw unfitJson(part.send, output.problem, part)
   const otherKey = otherKeyOf(json, output.value)
   if (otherKey === undefined) return json
   try {
     const stored = yield* awaited(write(anything, replaced(whole, output.value)))
-    const back = yield* readingOf(schema, stored)
+    const back = yield* readingOf(shape, stored)
     if (back.problem === undefined && isEqual(output.value, back.value)) return stored
   } catch (thrown) {
     if (!(thrown instanceof Refusal)) throw thrown

@@ -39,6 +39,7 @@ const partAt = (send: Send, parent: Part | undefined, key: Part["key"], given: u
     value: given,
     functionGets: parent?.functionGets,
     receiver: undefined,
+    staysEmpty: false,
     sides: parent?.sides && fieldsNamed(parent.sides, String(key)),
     warnings: parent?.warnings ?? []
   }

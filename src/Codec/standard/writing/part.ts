@@ -8,6 +8,13 @@ export interface Send {
   readonly value: unknown
   /** Whether a `Date` or a `bigint` has become text. */
   hasText: boolean
+  /** The functions that get an object or a list, the inner ones first. */
+  calls: Array<Call> | undefined
+}
+
+export interface Call {
+  readonly shape: FunctionShape
+  readonly part: Place
 }
 
 export interface Place {
@@ -17,6 +24,7 @@ export interface Place {
 }
 
 export interface Part extends Place {
+  readonly parent: Part | undefined
   readonly depth: number
   readonly given: unknown
   /** What JSON has for `given`. It differs for a `bigint` and for an object with a `toJSON`, such as a `Date`. */
@@ -28,6 +36,8 @@ export interface Part extends Place {
   readonly functionGets: "parsed" | "raw" | undefined
   /** The function that gets exactly this part, and not an object or a list around it. */
   readonly receiver: FunctionShape | undefined
+  /** Whether to leave it to the consumers what a function makes of this part, if it is `undefined` or `null`. */
+  readonly staysEmpty: boolean
   /** The other sides of the intersections that get this part. They may declare a key too. */
   readonly sides: ReadonlyArray<Shape> | undefined
   /** What to log if this JSON is sent. */

@@ -1,5 +1,5 @@
 /** Why a send fails. Each message names the key or the field and what to change, and shows no part of the value. */
-import { adviceFor, lateDefaultProblem } from "../advice.ts"
+import { adviceFor, doubtAboutDefault, lateDefaultProblem } from "../advice.ts"
 import { fieldPathOf, type Part, pathOf, type Place, type Send } from "./part.ts"
 
 /** It is not an `Error`, because a union may throw one for each member, and a stack trace would cost more than the send. */
@@ -26,8 +26,11 @@ export const refusalOf = (thrown: unknown, place: Place): Refusal =>
 const unfit = (problem: string) => new Refusal(`the value doesn't fit its schema: ${problem}`)
 
 /** The schema has run, and has refused the JSON. */
-export const unfitJson = ({ hasText }: Send, problem: string, place?: Place) => {
-  const hint = hasText ? ". A Date or a bigint is sent as text, so the schema has to accept text for it" : ""
+export const unfitJson = ({ hasText, schema }: Send, problem: string, place?: Place) => {
+  const hint = hasText ?
+    ". A Date or a bigint is sent as text. Where a preprocessor, a fallback or another member of a union may get that text, " +
+    `the schema has to accept text for it, as ${adviceFor(schema).date} does for a Date` :
+    ""
   return unfit(`${place === undefined ? "" : at(place)}${problem}${hint}`)
 }
 
@@ -71,10 +74,29 @@ export const undeclaredKey = (holder: Part, key: string) => {
   )
 }
 
-export const removedKey = (part: Part, keys: ReadonlyArray<string>) =>
+export const removedKey = (part: Part, keys: ReadonlyArray<string | number>) =>
   new Refusal(
     `a preprocessor removes the key ${pathOf(part, keys)}, but the message would hold it. Leave it out of the value, ` +
       `or declare the input of that function without it, as in ${adviceFor(part.send.schema).declaring}`
+  )
+
+export const droppedKey = (place: Place, keys: ReadonlyArray<string | number>) =>
+  new Refusal(
+    `a transform or a pipe drops the key ${pathOf(place, keys)}, but the message would hold it. Take it out of the ` +
+      `schema in front of that step with ${
+        adviceFor(place.send.schema).omitting
+      }, or leave it out of a record's value. ` +
+      "If the message may hold the key, drop it in your handler"
+  )
+
+export const hiddenField = (holder: Part, key: string) =>
+  new Refusal(
+    `${
+      pathOf(holder, [key])
+    }: the instance has this field, but its toJSON leaves it out, so consumers would not get its value. ` +
+      `Let toJSON give it, send a plain object, or take it out of the schema with ${
+        adviceFor(holder.send.schema).omitting
+      }`
   )
 
 export const lateDefault = (part: Part, path: string) => {
@@ -86,7 +108,8 @@ export const unstorableDefault = (part: Part) =>
   new Refusal(
     `the default of ${fieldPathOf(part)} can't be stored, so each consumer would make another value. ` +
       "Make it a constant, send the field, or let it give a value that the schema reads back from JSON. " +
-      "If a transform makes the field's value, give the default as that transform's input, with .prefault() in zod 4"
+      "If a transform makes the field's value, give the default as that transform's input, with .prefault() in zod 4" +
+      doubtAboutDefault(part.send.schema)
   )
 
 export const changedByJson = (part: Part) =>

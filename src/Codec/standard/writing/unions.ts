@@ -32,7 +32,7 @@ function* readersOf(
 }
 
 const readersOfJson = (union: UnionShape, json: unknown): Steps<Members> =>
-  readersOf(union, candidatesOf(union, json), (member) => acceptsJson(member, json))
+  readersOf(union, candidatesOf(union, json), (member) => acceptsJson(member, json, union))
 
 const areSame = (a: Members, b: Members): boolean => a.length === b.length && a.every((it, i) => it === b[i])
 
@@ -69,7 +69,7 @@ function* writeByRuns(write: Write, union: UnionShape, candidates: Members, part
   if (readers.length === 0 && meant.length === 0) throw noMember(part, tagNamesOf(union))
   const json = yield* writeSides(write, meant.length > 0 ? meant : readers, part)
   if (meant.length > 0 && !areSame(meant, readers)) {
-    if (!(yield* acceptsJson(meant[0], json))) throw changedByJson(part)
+    if (!(yield* acceptsJson(meant[0], json, union))) throw changedByJson(part)
     if (readers.length === 0) return yield* confirmed(union, meant, json, part)
     if (!isEqual(json, yield* writeSides(write, readers, part))) throw otherMember(part)
   }
