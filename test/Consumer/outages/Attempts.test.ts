@@ -121,7 +121,7 @@ describe("a message that always fails with its handler's own error becomes a dea
   )
 
   it.effect.each(["run", "runBatches"] as const)(
-    "beside a producer that %s opens, with promises",
+    "after %s has caught a send's outage, with promises",
     (loop) =>
       Effect.gen(function*() {
         const { broker, send, target } = yield* withTarget()
@@ -131,7 +131,13 @@ describe("a message that always fails with its handler's own error becomes a dea
         )
         send("a1")
         let calls = 0
-        const handler = () => (calls++, Promise.all([sink.createProducer({ topic: out }), Promise.reject("bad")]))
+        const producer = yield* attempt(() => sink.createProducer({ topic: out, sendTimeout: 1000 }))
+        yield* target.stop
+        const handler = async () => {
+          calls++
+          await producer.send("x").catch(() => {})
+          throw new TypeError("bad")
+        }
         yield* Effect.forkScoped(attempt(() => consumer[loop](handler)))
         yield* after(20_000, 40)
         same([calls, lettersOn(broker), backlogOn(broker)], [3, 1, 0])
