@@ -1,5 +1,5 @@
 /** As `judge.test.ts`, for the rules of several topics. */
-import { call, exception } from "./story.ts"
+import { call, exception, type Story } from "./story.ts"
 
 const unordered = { ordering: "none", concurrency: 8 } as const
 const pausesTopic = { outcome: "paused", pause: { retryAfter: 2000, scope: "topic" } } as const
@@ -103,9 +103,19 @@ exception("calls at once after a probe", "trial", {
 exception("two probes among eight workers", "probes", {
   concurrency: 8,
   topicOf: [0, 1, 0],
-  calls: [throttled, call(20, 1, pausesTopic), call(2100, 0), call(2105, 1)]
+  calls: [throttled, call(20, 1, { ...pausesTopic, to: 1500 }), call(4100, 0), call(4105, 1)]
 }, {
   "among two": { concurrency: 2 }
+})
+
+exception("a further probe after a quick call", "probes", {
+  concurrency: 2,
+  topicOf: [0, 1, 2],
+  calls: [throttled, call(20, 1, pausesTopic), call(2100, 0), call(2105, 1)]
+}, {
+  "twice": {
+    calls: [throttled, call(20, 1, pausesTopic), call(40, 2, pausesTopic), call(2100, 0), call(2103, 1), call(2105, 2)]
+  }
 })
 
 // ---- turns -----------------------------------------------------------------------------------------------------
@@ -119,6 +129,20 @@ exception(
   { ...twoTopics, calls: [...noisy(3), call(300, 1)] },
   { "for three": { calls: [...noisy(4), call(400, 1)] } }
 )
+
+/** Topic 0 has these batches, and all their calls come before the only batch of topic 1. */
+const afterBatches = (sizes: ReadonlyArray<number>, own: number): Story => {
+  const batches = [...sizes, own]
+  const topicOf = batches.flatMap((size, at) => Array<number>(size).fill(at < sizes.length ? 0 : 1))
+  return { ...twoTopics, batches, topicOf, calls: topicOf.map((_, at) => call(100 * at, at, { to: 100 * at + 100 })) }
+}
+
+exception("a batch's wait for batches of about its size", "starvation", afterBatches([8, 7, 5], 6), {
+  "for more of one topic": afterBatches([8, 7, 5, 8], 6),
+  "for a larger one": afterBatches([9], 6),
+  "for single messages": afterBatches([1, 1, 1, 1], 6),
+  "as a single message's wait": afterBatches([8], 1)
+})
 
 exception("a wait for the only worker", "starvation", {
   ...twoTopics,

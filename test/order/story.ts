@@ -38,6 +38,8 @@ export interface Story extends Partial<Omit<History, "seeks">> {
   readonly areLarge?: boolean
   /** Whether the messages are one batch. */
   readonly isBatch?: boolean
+  /** The sizes of the entries, for a story with as many messages as `topicOf` has. */
+  readonly batches?: ReadonlyArray<number>
   /** A connection of `w0` that ends without a cut. */
   readonly hangUp?: { readonly at: number; readonly wasAsking: boolean }
   /** Whether a peer's seek leaves `w0` open. */
@@ -81,7 +83,7 @@ const lossesAt = ([kind, at, target = isOfPart(kind) ? "p" : "w0"]: Event): Read
 export const factsOf = (story: Story): Facts => {
   const { arrivals, calls, flaw, happenings = [], isBatch, output = [], removed = [], seeks = [], ...options } = story
   const { topicOf = [0, 0, 0] } = story
-  const sends = [0, 1, 2].map((place): Send => (
+  const sends = topicOf.map((_, place): Send => (
     {
       name: `a${place}`,
       topic: topicOf[place],
@@ -106,8 +108,11 @@ export const factsOf = (story: Story): Facts => {
   if (story.hangUp !== undefined) {
     record.losses.push({ ...story.hangUp, worker: "w0", part: "p", cause: "connection", at: moment(story.hangUp.at) })
   }
+  const ids = story.batches?.flatMap((size, entry) =>
+    Array.from({ length: size }, (_, index) => new MessageId(1n, BigInt(entry), -1, index, size))
+  )
   for (const { name, place } of sends) {
-    record.stored.set(name, { part: "p", id: new MessageId(1n, isBatch ? 0n : BigInt(place)) })
+    record.stored.set(name, { part: "p", id: ids?.[place] ?? new MessageId(1n, isBatch ? 0n : BigInt(place)) })
   }
   const afterLosses = record.losses.filter(({ worker }) => worker === "w0").map(({ at }) => at.millis + 1)
   for (const at of arrivals ?? [-1, ...afterLosses]) {

@@ -11,6 +11,7 @@ import { Fifo } from "../../internal/fifo.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { PlainSource } from "../delivery/plainSource.ts"
 import { type DeliveredEntry, giveBack } from "../messages/deliveredEntry.ts"
+import { isBegunIn } from "../queue/lines.ts"
 import type { MessageQueue, Source } from "../queue/messageQueue.ts"
 import type { Undecoded } from "../queue/queued.ts"
 import type { PartQueue, TopicQueue } from "../queue/topicQueue.ts"
@@ -48,6 +49,12 @@ class Group {
   topic: TopicQueue | undefined
   /** Without an ordering: the last message's entry, if its other messages must follow. */
   entry: DeliveredEntry | undefined
+  /** How many more messages it takes. */
+  room: number
+
+  constructor(room: number) {
+    this.room = room
+  }
 
   offer(ticket: Ticket): void {
     this.following.getOrInsertComputed(ticket.part.topic, () => new Fifo()).push(ticket)
@@ -111,9 +118,9 @@ export class LoopSource implements Source, Taker {
     this.deps.holds.takers.dismissIfNoLoop()
   }
 
-  /** Lets the next messages follow each other into one group. */
-  beginGroup(): void {
-    this.group = new Group()
+  /** Lets the next messages follow each other into one group, which takes up to `room` of them. */
+  beginGroup(room: number): void {
+    this.group = new Group(room)
   }
 
   /** Gives back what was set aside for the loop's next call. */
@@ -154,13 +161,40 @@ export class LoopSource implements Source, Taker {
 
   lookIn(topic: TopicQueue): Undecoded | undefined {
     if (!this.deps.limits.isOpen(this.topic = topic)) return undefined
-    if (this.isClear) return this.queued = topic.peek()
+    if (this.isClear) return this.queued = this.admitted(topic.peek())
     const places = this.deps.holds.places.ofTopic(topic)
     for (const step of this.steps) {
       const message = step.call(this, places)
       if (message !== undefined) return message
     }
     return undefined
+  }
+
+  goOnIn(topic: TopicQueue, line: number): Undecoded | undefined {
+    if (!this.deps.limits.isOpen(this.topic = topic)) return undefined
+    if (this.isClear) return this.queued = this.deps.plain.goOnIn(topic, line)
+    const places = this.deps.holds.places.ofTopic(topic)
+    return (this.isOrdered ? this.waitingOfBegun(places, line) : undefined) ?? this.peekNew(places, line)
+  }
+
+  /** A postponed message belongs to a begun batch once another key of that batch has started. */
+  private waitingOfBegun({ lanes }: TopicPlaces<Ticket>, line: number): Undecoded | undefined {
+    const postponed = this.firstOf(lanes.unbegun)
+    if (postponed !== undefined && isBegunIn(postponed, line)) return postponed
+    this.ticket = undefined
+    const begun = lanes.begun[line]
+    return begun && this.firstOf(begun)
+  }
+
+  isAtWork(topic: TopicQueue): boolean {
+    return (placesOf(topic)?.withWorkers ?? 0) > 0 || this.deps.limits.isAtWork(topic)
+  }
+
+  /** The message, unless it would begin a batch for which its topic must wait in line. */
+  private admitted(message: Undecoded | undefined): Undecoded | undefined {
+    const room = Math.max(1, this.group?.room ?? 1)
+    if (message === undefined || this.deps.queue.turns.admits(this.topic!, message, room)) return message
+    return this.ticket = undefined
   }
 
   /** In a topic's turn, the first step that finds a message decides. */
@@ -183,20 +217,26 @@ export class LoopSource implements Source, Taker {
   }
 
   private newInItsTurn(places: TopicPlaces<Ticket>): Undecoded | undefined {
-    return places.prefersNew ? this.peekNew(places) : undefined
+    return places.prefersNew ? this.admitted(this.peekNew(places)) : undefined
   }
 
   private followingInGroup(places: TopicPlaces<Ticket>): Undecoded | undefined {
     const following = this.group?.following.get(places)
-    return following && this.firstOf(following)
+    return following && this.admitted(this.firstOf(following))
   }
 
   private doneWaiting({ lanes }: TopicPlaces<Ticket>): Undecoded | undefined {
-    return this.isOrdered ? this.firstOf(lanes.ready) : undefined
+    if (!this.isOrdered) return undefined
+    const postponed = lanes.unbegun.length === 0 ? undefined : this.admitted(this.firstOf(lanes.unbegun))
+    if (postponed !== undefined) return postponed
+    for (let message; (message = this.firstOf(lanes.ready)) !== undefined; lanes.postponeFirstReady()) {
+      if (this.admitted(message) !== undefined) return message
+    }
+    return undefined
   }
 
   private newOutOfTurn(places: TopicPlaces<Ticket>): Undecoded | undefined {
-    return places.prefersNew ? undefined : this.peekNew(places)
+    return places.prefersNew ? undefined : this.admitted(this.peekNew(places))
   }
 
   /** A message whose pause has ended, or one of a key that catches up after a failure. */
@@ -238,13 +278,15 @@ export class LoopSource implements Source, Taker {
     return last === undefined || mayFollow(last, this.group)
   }
 
-  private peekNew(own: TopicPlaces<Ticket>): Undecoded | undefined {
+  /** With a line, it ends at the first message that is not of a begun batch of that line. */
+  private peekNew(own: TopicPlaces<Ticket>, line?: number): Undecoded | undefined {
     const { deps: { holds: { places } }, settings: { keepsBatches } } = this
     const { queue: topic } = own
     if (!this.takesNew(own)) {
       return void this.deps.holds.stuck.note(own, topic.name, "paused", () => !this.takesNew(own) && topic.hasMore)
     }
     for (let message; (message = this.queued = topic.peek(this.isWanted)) !== undefined;) {
+      if (line !== undefined && !isBegunIn(message, line)) break
       if (!this.isOrdered || !canHold(message)) return message
       if (keepsBatches && message.received.batchSize > 1) {
         if (this.takeEntry(topic, message)) return this.followingInGroup(own)
@@ -284,11 +326,13 @@ export class LoopSource implements Source, Taker {
     }
     const topic = ticket?.part.topic.queue ?? this.topic!
     const places = placesOf(topic)
-    queue.turns.end(topic)
+    const message = ticket?.message ?? queued!
+    queue.turns.end(topic, message)
     if (places !== undefined) this.passTurnWithin(places, ticket && list)
     if (group !== undefined) {
       group.topic = topic
-      if (this.settings.keepsBatches && !this.isOrdered) group.entry = (ticket?.message ?? queued!).received
+      group.room--
+      if (this.settings.keepsBatches && !this.isOrdered) group.entry = message.received
     }
     this.ticket = this.queued = undefined
     if (ticket === undefined) return this.shiftQueued(topic, queued!)
@@ -350,7 +394,7 @@ export class LoopSource implements Source, Taker {
     if (places === undefined || topic.tickets === 0) return topic.upcoming(count)
     const { lanes } = places
     const next: Array<Undecoded> = []
-    for (const list of this.isOrdered ? [this.rest, lanes.ready, lanes.behind] : [lanes.guests]) {
+    for (const list of this.isOrdered ? [this.rest, lanes.unbegun, lanes.ready, lanes.behind] : [lanes.guests]) {
       for (const ticket of list) {
         if (next.length === count) break
         const mayStart = list === this.rest ? ticket.isDue && ticket.lanes === lanes : startOf(ticket) === ticket

@@ -100,6 +100,7 @@ export class Places {
     this.size++
     part.topic.queue.tickets++
     part.withWorkers++
+    part.topic.withWorkers++
     return ticket
   }
 
@@ -109,12 +110,14 @@ export class Places {
     ticket.status = "withWorker"
     ticket.group = taker.group
     ticket.part.withWorkers++
+    ticket.part.topic.withWorkers++
   }
 
   leaveWorker(ticket: Ticket): void {
     ticket.status = "waiting"
     ticket.group = undefined
     ticket.part.withWorkers--
+    ticket.part.topic.withWorkers--
   }
 
   // ---- waiting -------------------------------------------------------------------------------------------------
@@ -186,7 +189,7 @@ export class Places {
   wake(): void {
     const { queue } = this.deps
     if (this.isWakeScheduled || !queue.isWatched) return
-    if (queue.turns.current === undefined && queue.ending === undefined) return
+    if (!queue.turns.hasAny && queue.ending === undefined) return
     this.isWakeScheduled = true
     queueMicrotask(() => {
       this.isWakeScheduled = false

@@ -18,7 +18,16 @@ interface Trial {
   probed?: ReadonlySet<Envelope> | undefined
   /** Whether the present probe has shown that the trial must go on. */
   goesOn: boolean
+  /** Whether the topic's last job has ended quickly, as after a 429. It stays as it is during a probe. */
+  isQuick: boolean
 }
+
+interface Job {
+  readonly topics: ReadonlySet<TopicQueue>
+  readonly since: number
+}
+
+const quickMillis = 1000
 
 interface Settings {
   readonly concurrency: number
@@ -35,19 +44,24 @@ interface Deps {
 export class TopicLimits {
   private readonly perTopic: number
   private readonly running = new Map<TopicQueue, number>()
-  /** The topics of each job that has begun while `isOn`. */
-  private readonly jobs = new Map<unknown, ReadonlySet<TopicQueue>>()
+  /** Each job that has begun while `isOn`. */
+  private readonly jobs = new Map<unknown, Job>()
   private readonly trials = new Map<TopicQueue, Trial>()
   private readonly paused = new DueQueue<Trial>()
   /** Probes may hang, so those of all topics together get half of the workers. */
   private probesLeft: number
+  /** Those after a quick job get a quarter even if that half is taken, so that the hanging ones don't stretch their pauses. */
+  private quickProbesLeft: number
   /** The topics that wait for that, the longest first. */
   private readonly awaitingProbe = new Set<TopicQueue>()
+  /** The topics of failed groups, until a group that they begin succeeds. */
+  private readonly failing = new WeakSet<TopicQueue>()
   private readonly deps: Deps
 
   constructor({ concurrency, concurrencyPerTopic = Infinity }: Settings, deps: Deps) {
     this.perTopic = concurrencyPerTopic
     this.probesLeft = Math.ceil(concurrency / 2)
+    this.quickProbesLeft = Math.max(1, concurrency >> 2)
     this.deps = deps
   }
 
@@ -67,8 +81,14 @@ export class TopicLimits {
     const trial = this.trials.get(topic)
     if (trial === undefined) return true
     if (trial.dueAt !== undefined || trial.probe !== undefined) return false
-    if (this.probesLeft === 0) this.awaitingProbe.add(topic)
-    return this.probesLeft > 0
+    const mayProbe = this.probesLeft > 0 || (trial.isQuick && this.quickProbesLeft > 0)
+    if (!mayProbe) this.awaitingProbe.add(topic)
+    return mayProbe
+  }
+
+  /** Whether a topic has a job, and no pause. */
+  isAtWork(topic: TopicQueue): boolean {
+    return this.running.has(topic) && !this.trials.has(topic)
   }
 
   /** Whether a message of a running job may have no further call, because its topic pauses, or is on trial with another job. */
@@ -82,10 +102,18 @@ export class TopicLimits {
     return this.perTopic !== Infinity || (this.trials.size > 0 && this.trials.has(topic))
   }
 
+  /** A topic that waits in line leaves the rest of its group to the next one. With a backlog, a failing topic would spoil many in that way. */
   areApart(first: Envelope, next: Envelope): boolean {
-    if (!this.isOn) return false
-    const topics = [this.topicOf(first), this.topicOf(next)]
-    return topics[0] !== topics[1] && topics.some((topic) => this.needsOwnGroup(topic))
+    if (first.received.session === next.received.session) return false
+    const own = this.topicOf(first)
+    const other = this.topicOf(next)
+    return own !== other && (this.needsOwnGroup(own) || this.needsOwnGroup(other) ||
+      (own.isInLine && (this.failing.has(own) || this.failing.has(other))))
+  }
+
+  onGroupCalled(messages: ReadonlyArray<Envelope>, hasSucceeded: boolean): void {
+    if (hasSucceeded) this.failing.delete(this.topicOf(messages[0]))
+    else for (const topic of this.topicsOf(messages)) this.failing.add(topic)
   }
 
   // ---- jobs ----------------------------------------------------------------------------------------------------
@@ -98,7 +126,7 @@ export class TopicLimits {
 
   onJobBegun(job: unknown, messages: ReadonlyArray<Envelope>): void {
     const topics = this.topicsOf(messages)
-    this.jobs.set(job, topics)
+    this.jobs.set(job, { topics, since: this.deps.timers.now })
     for (const topic of topics) {
       this.running.set(topic, (this.running.get(topic) ?? 0) + 1)
       const trial = this.trials.get(topic)
@@ -107,30 +135,35 @@ export class TopicLimits {
       trial.probed = new Set(messages)
       trial.goesOn = false
       this.probesLeft--
+      if (trial.isQuick) this.quickProbesLeft--
     }
   }
 
   onJobEnded(job: unknown): void {
-    const topics = this.jobs.size === 0 ? undefined : this.jobs.get(job)
-    if (topics === undefined) return
+    const begun = this.jobs.size === 0 ? undefined : this.jobs.get(job)
+    if (begun === undefined) return
     this.jobs.delete(job)
-    for (const topic of topics) {
+    for (const topic of begun.topics) {
       const left = this.running.get(topic)! - 1
       if (left === 0) this.running.delete(topic)
       else this.running.set(topic, left)
-      if (this.trials.get(topic)?.probe === job) this.onProbeEnded(topic)
+      const trial = this.trials.get(topic)
+      if (trial !== undefined && trial.probe === job) this.onProbeEnded(trial)
+      if (trial !== undefined && trial.probe === undefined) {
+        trial.isQuick = this.deps.timers.now - begun.since < quickMillis
+      }
       topic.enter()
     }
     this.deps.wake()
   }
 
-  private onProbeEnded(topic: TopicQueue): void {
-    const trial = this.trials.get(topic)!
+  private onProbeEnded(trial: Trial): void {
     trial.probe = trial.probed = undefined
     this.probesLeft++
+    if (trial.isQuick) this.quickProbesLeft++
     for (const waiting of this.awaitingProbe) waiting.enter()
     this.awaitingProbe.clear()
-    if (!trial.goesOn) this.trials.delete(topic)
+    if (!trial.goesOn) this.trials.delete(trial.topic)
   }
 
   private topicsOf(messages: ReadonlyArray<Envelope>): ReadonlySet<TopicQueue> {
@@ -141,7 +174,13 @@ export class TopicLimits {
 
   pause(message: Envelope, dueAt: number): void {
     const topic = this.topicOf(message)
-    const trial = this.trials.getOrInsert(topic, { topic, dueAt: undefined, probe: undefined, goesOn: true })
+    const trial = this.trials.getOrInsert(topic, {
+      topic,
+      dueAt: undefined,
+      probe: undefined,
+      goesOn: true,
+      isQuick: false
+    })
     // A topic whose messages have gone to a peer has none for a probe.
     const isStuck = () =>
       this.trials.get(topic) === trial && this.deps.queue.hasTopic(topic) &&

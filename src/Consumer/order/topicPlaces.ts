@@ -9,6 +9,8 @@ export class TopicPlaces<P extends Place> {
   prefersNew = false
   /** How many other messages may start before one that catches up after a failure. `LoopSource` writes it. */
   turnsUntilBehind = 0
+  /** How many of its tickets workers have. `Places` writes it. */
+  withWorkers = 0
   /** The failed calls whose guests pause for the option `retry`, with the number of those. `Pauses` writes it. */
   readonly retrying = new Map<object, number>()
 

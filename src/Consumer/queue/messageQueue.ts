@@ -1,6 +1,6 @@
 /**
  * The receiver queue, into which all sessions of a consumer put their undecoded messages. Each topic has its own `TopicQueue`, and the
- * topics take turns, one message each. A reader has one for all its topics, and so keeps the order of arrival.
+ * topics take turns. A reader has one for all its topics, and so keeps the order of arrival.
  *
  * It returns no permits and decodes nothing; `delivery.ts` does both. Unlike Effect's `Queue` it can take messages back
  * at its front, even after its end.
@@ -73,7 +73,7 @@ export class MessageQueue {
 
   /** Whether a loop or call has found nothing that it can take, and nothing has changed since. */
   get isPassedThrough(): boolean {
-    return this.isEmpty || this.turns.current === undefined
+    return this.isEmpty || !this.turns.hasAny
   }
 
   get isWatched(): boolean {
@@ -94,7 +94,9 @@ export class MessageQueue {
 
   private readonly newPart = (session: Session): PartQueue => {
     const name = this.takesTurns ? session.settings.baseTopic : ""
-    return new PartQueue(session, this.topics.getOrInsertComputed(name, () => new TopicQueue(name, this.turns)))
+    const topic = this.topics.getOrInsertComputed(name, () => new TopicQueue(name, this.turns))
+    if (this.topics.size > 1) this.turns.openLines()
+    return new PartQueue(session, topic)
   }
 
   /** Called when a session has closed. Its topic stays while it has another session, or a handler still has one of its keys. */
@@ -113,7 +115,7 @@ export class MessageQueue {
   /** Whether a session has queued messages that a loop has passed over, with their partition or their whole topic. */
   isPassedOver(session: Session): boolean {
     const { isResting, items, topic } = this.partOf(session)
-    return isResting || (items.length > 0 && topic.next === undefined)
+    return isResting || (items.length > 0 && !topic.isInRing && !topic.isInLine)
   }
 
   // ---- messages ------------------------------------------------------------------------------------------------
@@ -153,11 +155,18 @@ export class MessageQueue {
 
   /** Up to `count` messages, in the order in which they will probably leave. They stay queued. */
   upcoming(count: number): Array<Undecoded> {
-    const lists = Iterator.from(this.turns).map((topic) => this.preview?.(count, topic) ?? topic.upcoming(count))
+    const { turns } = this
+    const nextOf = (topic: TopicQueue) => this.preview?.(count, topic) ?? topic.upcoming(count)
+    const lists = turns.inRing().map((topic) => nextOf(topic).filter((message) => !turns.mustWait(message)))
       .filter(({ length }) => length > 0).take(count).toArray()
     const next: Array<Undecoded> = []
     for (let at = 0; next.length < count && lists.some(({ length }) => at < length); at++) {
       for (const list of lists) if (at < list.length) next.push(list[at])
+    }
+    for (const topic of turns.inLines()) {
+      if (next.length >= count) break
+      const waiting = nextOf(topic).filter((message) => turns.mustWait(message))
+      next.push(...waiting.filter(({ received }) => received === waiting[0].received))
     }
     return next.slice(0, count)
   }
@@ -240,7 +249,7 @@ export class MessageQueue {
   /** Drops the queued messages and fails the queue, because the consumer is closed. The broker redelivers them. */
   shut(error: () => PulsarError.PulsarError): void {
     this.closed = Effect.failSync(error)
-    for (const topic of [...this.topics.values(), ...this.turns]) topic.clearAll()
+    for (const topic of [...this.topics.values(), ...this.turns.inRing(), ...this.turns.inLines()]) topic.clearAll()
     this.size = 0
     this.ending ??= this.closed
     this.onCleared?.(undefined)

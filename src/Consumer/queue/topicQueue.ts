@@ -21,7 +21,7 @@ export class PartQueue implements Account {
   waitingBytes = 0
   delayedMessages = 0
   /** What `order/places.ts` keeps for it. */
-  places: object | undefined
+  places: { readonly held: ReadonlySet<unknown> } | undefined
 
   constructor(session: Session, topic: TopicQueue) {
     this.session = session
@@ -30,6 +30,10 @@ export class PartQueue implements Account {
 
   get isPartition(): boolean {
     return this.session.settings.topic !== this.session.settings.baseTopic
+  }
+
+  get hasHeld(): boolean {
+    return this.places !== undefined && this.places.held.size > 0
   }
 
   /** Call it whenever a loop may have become able to take the part's messages. */

@@ -108,6 +108,32 @@ describe(`scope: "topic"`, () => {
       assert.includeMembers(calls, dead)
     }))
 
+  it.effect("doesn't stretch a throttled tenant's pauses beside 100 tenants that hang", () =>
+    Effect.gen(function*() {
+      const hanging = times(100, (i) => `hanging${i}`)
+      const { consume, send } = yield* tenants([...hanging, "slow"])
+      send(...hanging.flatMap((name) => keysOf(name, 2)))
+      let calls = 0
+      let done = 0
+      const handler = ({ value }: Message<string>) =>
+        tenantOf(value) !== "slow"
+          ? Effect.delay(Effect.fail(5000), 5000)
+          : ++calls % 21 === 0
+          ? Effect.fail(1000)
+          : Effect.sync(() => done++)
+      const consumer = yield* consume()
+      yield* Effect.forkScoped(consumer.run(handler, {
+        concurrency: 32,
+        concurrencyPerTopic: 4,
+        drainTimeout: 0,
+        onFailure: (retryAfter) => ({ retryAfter: retryAfter as number, scope: "topic" })
+      }))
+      yield* after(60_000, 60)
+      send(...keysOf("slow", 2000))
+      yield* after(60_000, 240)
+      assert.isAtLeast(done, 1000)
+    }))
+
   it.effect("pauses only the key on the retry topic, which all tenants share", () =>
     Effect.gen(function*() {
       const { consume, send } = yield* tenants(["down", "quiet"])

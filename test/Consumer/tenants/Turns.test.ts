@@ -3,6 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Schedule, Stream } from "effect"
 import * as ClaimCheck from "../../../src/ClaimCheck.ts"
 import * as Codec from "../../../src/Codec.ts"
+import type { Message } from "../../../src/Message.ts"
 import * as Topic from "../../../src/Topic.ts"
 import { receive, stage, valuesOf } from "../../support/consuming.ts"
 import { DistantStore } from "../../support/distantStore.ts"
@@ -190,6 +191,46 @@ describe("maxReceiveBytes", () => {
     }).pipe(ownRegistry))
 
   const usedShare = Effect.map(Effect.andThen(after(100), numberOf("pulsar_consumer_budget_used_ratio")), Number)
+
+  it.effect("lets a busy topic reach the keys of all workers, however many topics are idle", () =>
+    Effect.gen(function*() {
+      const secondsWith = Effect.fnUntraced(function*(idle: number) {
+        const { consume, send } = yield* tenants(["busy", ...times(idle, (i) => `idle${i}`)])
+        send(...times(1600, (i) => `busy/k${Math.floor(i / 100)}/${i}`.padEnd(30_000)))
+        let done = 0
+        const consumer = yield* consume()
+        yield* Effect.forkScoped(consumer.run(() => Effect.map(Effect.sleep(100), () => done++), { concurrency: 16 }))
+        let seconds = 0
+        for (; done < 1600 && seconds < 60; seconds += 0.5) yield* after(500, 5)
+        return seconds
+      }, Effect.scoped)
+      const [alone, beside] = [yield* secondsWith(0), yield* secondsWith(199)]
+      assert.isAtMost(beside, 1.4 * alone)
+    }))
+
+  it.effect("gives topics whose calls hang only the first half, and the others their shares of the rest", () =>
+    Effect.gen(function*() {
+      const hanging = times(4, (i) => `hanging${i}`)
+      const { consume, pileUp, send } = yield* tenants([...hanging, "down", "quiet", ...times(94, (i) => `idle${i}`)])
+      const done: Array<string> = []
+      const handler = ({ value }: Message<string>) =>
+        value.startsWith("hanging")
+          ? Effect.never
+          : down(value)
+          ? Effect.fail("503")
+          : Effect.sleep(done.push(value) && 10)
+      const consumer = yield* consume({ maxReceiveBytes: 4 * 1024 * 1024 })
+      yield* Effect.forkScoped(consumer.run(handler, { concurrency: 16, drainTimeout: 0, ...waitsLong }))
+      for (const name of hanging) pileUp(name, 2000)
+      const ofHanging = yield* usedShare
+      assert.closeTo(ofHanging, 0.55, 0.1)
+      pileUp("down", 2000)
+      // Among 100 topics each takes a tenth of what is free.
+      assert.closeTo((yield* usedShare) - ofHanging, (1 - ofHanging) / 10, 0.01)
+      send(...times(80, (i) => `quiet/k${Math.floor(i / 10)}/${i}`))
+      yield* after(150, 15)
+      assert.lengthOf(done, 80)
+    }).pipe(ownRegistry))
 
   it.effect("gives a topic's partitions one share together", () =>
     Effect.gen(function*() {

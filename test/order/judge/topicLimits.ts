@@ -2,7 +2,8 @@
  * No loop has more calls of a topic than `concurrencyPerTopic`, and with that option a group has messages of one topic.
  *
  * After `{ retryAfter, scope: "topic" }` the loop begins no call of that topic before the time, unless a reconnect ends the pause. The
- * next call is its *probe*, beside which no other starts. The probes of all topics get half of `concurrency`.
+ * next call is its *probe*, beside which no other starts. The probes of all topics get half of `concurrency`,
+ * and those whose last call took less than a second a further quarter.
  */
 import { timeLimitMillis } from "../draw/setUp.ts"
 import type { Attempt } from "../record.ts"
@@ -69,18 +70,27 @@ export function* callsInPauses(facts: Facts): Iterable<Fault> {
   }
 }
 
+/** Whether the call of its topic that has ended last took less than a second. */
+const followsQuickCall = (facts: Facts, probe: Attempt) => {
+  const ended = callsOfTopic(facts, probe).filter((it) => isOverBefore(it, probe))
+  const last = Math.max(...ended.map((it) => endOf(it).millis))
+  return ended.some((it) => endOf(it).millis + slackOf(facts) >= last && endOf(it).millis - it.start.millis < 1000)
+}
+
 export function* crowdedProbes(facts: Facts): Iterable<Fault> {
   const pauses = topicPausesOf(facts).filter((it) =>
     it.probe !== undefined && beginsAfter(facts, it, it.probe) && holdsUntil(facts, it, it.probe)
   )
   const probes = new Map(pauses.map((it) => [it.probe!, it]))
-  const half = Math.ceil((facts.history.concurrency ?? 1) / 2)
+  const { concurrency = 1 } = facts.history
+  const [half, quarter] = [Math.ceil(concurrency / 2), Math.max(1, concurrency >> 2)]
   for (const [probe, pause] of probes) {
     const beside = callsOfTopic(facts, probe).find((it) => it.start !== probe.start && runsAt(facts, probe, it))
     if (beside !== undefined && holdsUntil(facts, pause, beside)) {
       yield faultOf(`trial: ${beside.send.name} starts beside its topic's probe`, probe, beside)
     }
     const { length } = callsOf([...probes.keys()].filter((it) => shareLoop(it, probe) && runsAt(facts, it, probe)))
-    if (length > half) yield faultOf(`probes: ${probe.send.name} is probe ${length} of its loop`, probe)
+    const most = followsQuickCall(facts, probe) ? half + quarter : half
+    if (length > most) yield faultOf(`probes: ${probe.send.name} is probe ${length} of its loop`, probe)
   }
 }
