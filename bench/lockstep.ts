@@ -2,11 +2,12 @@
  * Compares the CPU time of builds of this client on the typed service, also on a busy machine:
  *
  *     node bench/lockstep.ts produce|consume [--driver service] [--mode consume-by-key] [--format json] [--file PATH]
- *                            [--warmup 50000] [--rounds 25] [--turn 2000] [--burst 100] [--core 1] CHECKOUT...
+ *                            [--warmup 50000] [--rounds 25] [--turn 2000] [--burst 100] [--topics 1] [--core 1] CHECKOUT...
  *
  * Each checkout needs `npm run bench:build`. The first one is the reference. Name it twice, to see the noise. `--driver`, `--mode`,
  * `--format` and `--file` choose the work, as `drivers/serviceWork.ts` describes. Consumers get the entries that the first
- * checkout's producer writes for the same work.
+ * checkout's producer writes for the same work. With `--topics`, they read that many topics without partitions, and each turn is one write
+ * with a burst for each topic, which makes a backlog.
  *
  * This program is the broker of all clients. They share one core with it and take short turns, so a machine whose speed varies slows
  * them alike. It has the idle priority, so it writes the next burst only when the client sleeps, and the size of a read doesn't depend
@@ -30,6 +31,7 @@ const { positionals: [side, ...checkouts], values } = parseArgs({
     rounds: text("25"),
     turn: text("2000"),
     burst: text("100"),
+    topics: text("1"),
     core: text("1")
   }
 })
@@ -37,15 +39,18 @@ if ((side !== "produce" && side !== "consume") || checkouts.length === 0) {
   throw new Error("give produce or consume, and then the checkouts")
 }
 const [warmup, rounds, turn, burst] = [values.warmup, values.rounds, values.turn, values.burst].map(Number)
+const topics = Array.from({ length: Number(values.topics) }, (_, i) => `orders-${i}`)
 
 const start = async (checkout: string, side: "produce" | "consume", stored: Stored | undefined) => {
   const broker = await PacedBroker.start(stored)
   const driver = resolve(checkout, `.cache/bench/drivers/${values.driver}.js`)
   const mode = values.mode?.replace(/^consume/, side) ?? `${side}-by-key`
   // The count is never reached, so the driver works until it is ended.
-  const work = [broker.url, "orders", mode, values.format, "1000000000", values.file]
+  const hasBacklog = side === "consume" && topics.length > 1
+  const work = [broker.url, hasBacklog ? topics.join() : "orders", mode, values.format, "1000000000", values.file]
   const child = new MeasuredProcess(values.core, [driver, ...work])
-  return { checkout, child, takeTurn: (count = turn) => broker.work(side, count, burst) }
+  const takeTurn = (count = turn) => hasBacklog ? broker.deliverBacklog(count, burst) : broker.work(side, count, burst)
+  return { checkout, child, takeTurn }
 }
 
 const filledTopic = async (): Promise<Stored> => {

@@ -1,6 +1,6 @@
 /**
  * What the drivers of the typed service share: their arguments `URL TOPIC MODE FORMAT COUNT [FILE]`, and this client's options for them.
- * `FILE` is the authority's certificate for TLS, or the folder of the keys for encryption.
+ * A consumer's `TOPIC` can be a list with commas. `FILE` is the authority's certificate for TLS, or the folder of the keys for encryption.
  */
 import * as Codec from "effect-pulsar/Codec"
 import * as Topic from "effect-pulsar/Topic"
@@ -26,9 +26,9 @@ const zodCodec = async () => {
   return Codec.standard(schema)
 }
 
-export const topic = Topic.make(name, {
-  codec: format === "zod" ? await zodCodec() : format === "avro" ? Codec.avro(Order) : Codec.json(Order)
-})
+const codec = format === "zod" ? await zodCodec() : format === "avro" ? Codec.avro(Order) : Codec.json(Order)
+const topics = name.split(",").map((one) => Topic.make(one, { codec }))
+export const [topic] = topics
 
 /** A program with zod has plain objects. */
 const values = (format === "zod" ? structuredClone(orders) : orders).slice(0, mode.includes("few") ? 16 : undefined)
@@ -66,7 +66,7 @@ export const producerOptions = {
 } as const
 
 export const consumerOptions = {
-  topic,
+  topic: topics.length === 1 ? topic : topics,
   subscription: `s${process.pid}`,
   type: isSerial ? "exclusive" : isByKey ? "keyShared" : "shared",
   initialPosition: "earliest",

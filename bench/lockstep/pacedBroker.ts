@@ -1,4 +1,4 @@
-/** A broker for one client and a topic of 8 partitions. It delivers or confirms messages only during `work`. */
+/** A broker for one client and a topic of 8 partitions, or several topics that repeat those. It delivers or confirms messages only during `work`. */
 import * as Result from "effect/Result"
 import { once } from "node:events"
 import { type AddressInfo, createServer, type Socket } from "node:net"
@@ -22,7 +22,7 @@ export type Stored = ReadonlyArray<Array<StoredEntry>>
 
 export const emptyTopic = (): Stored => Array.from({ length: partitions }, () => [])
 
-const partitionOf = (topic: string) => Number(/\d+$/.exec(topic)?.[0])
+const partitionOf = (topic: string) => Number(/\d+$/.exec(topic)?.[0]) % partitions
 
 interface Subscriber {
   readonly consumerId: number
@@ -60,6 +60,18 @@ export class PacedBroker {
       const done = side === "consume" ? this.deliver(most) : this.confirm(most)
       left -= done
       await (done > 0 ? nextTurn() : new Promise<void>((resolve) => this.wake = resolve))
+    }
+  }
+
+  /** Delivers `count` messages in as few writes as the permits allow. Each subscriber gets `burst` of them in its turn. */
+  async deliverBacklog(count: number, burst: number): Promise<void> {
+    for (let left = count; left > 0;) {
+      const sockets = new Set(this.subscribers.map(({ socket }) => socket))
+      const before = left
+      for (const socket of sockets) socket.cork()
+      for (let done; left > 0 && (done = this.deliver(Math.min(burst, left))) > 0;) left -= done
+      for (const socket of sockets) socket.uncork()
+      await (left < before ? nextTurn() : new Promise<void>((resolve) => this.wake = resolve))
     }
   }
 
