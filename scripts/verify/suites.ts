@@ -14,7 +14,7 @@ export const releaseSuites: Tasks = {
   package: alone(4, vitest(["--project", "install"], fullSize), npm("check:package")),
   brokers: alone(22, soak("brokers")),
   versions: alone(7, soak("versions")),
-  ordinary: paired(3, soak("ordinary"))
+  ordinary: paired(4, soak("ordinary"))
 }
 
 const onOneCore = "--no-file-parallelism"

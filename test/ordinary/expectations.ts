@@ -19,7 +19,7 @@ const lone: ReadonlyArray<WorkerName> = [
 const givenUp = cellsOf(["timedProjector"], ["hang", "hangAndUnload"])
 
 /** No call fails or hangs in these troubles. */
-const connected = cellsIn("none", "trickle", "unload", "unevenUnload", "restart", "kill")
+const connected = cellsIn("none", "trickle", "unload", "unevenUnload", "kill")
 const disconnected = cellsIn("cut", "brokerRestart")
 /** These workers have something to be warned of in any trouble. */
 const warned = cellsOf(["careless", "largeBesideIdle", ...withLongJobs])
@@ -50,6 +50,7 @@ export const bounds: ReadonlyArray<Bound> = [
   { cells: cellsOf(["auditing", "notifying"], ["invalidEvent"]), atMost: { failedCalls: 3 } },
   // A warning is true.
   { cells: without(connected, warned), atMost: onlyWarnings() },
+  { cells: without(cellsIn("restart"), warned), atMost: onlyWarnings("closed_inside_batch") },
   { cells: without(disconnected, warned), atMost: onlyWarnings("not_connected") },
   { cells: cellsOf(withLongJobs, ["none"]), atMost: onlyWarnings() },
   { cells: cellsOf(["largeBesideIdle"]), atMost: onlyWarnings("many_metric_series") },
@@ -72,23 +73,22 @@ export const expectedFailures: ReadonlyArray<ExpectedFailure> = [
     cells: cellsOf(["largeBesideIdle"], ["none", "kill"]),
     counts: ["drainSeconds", "waiting"]
   },
-  {
-    name: "a promise that outlives Effect.timeout races with its key's later messages",
-    cells: ["timedProjector/slowCall"],
-    counts: ["staleKeys", "overlaps"]
-  },
-  {
-    name: "a job under a long Effect.timeout runs beside itself",
-    cells: cellsOf(["timedJobs"], ["unload", "cut", "hangAndUnload"]),
-    counts: ["overlaps"]
-  },
-  {
-    name: "a failure beside an open request uses no attempt",
-    cells: ["auditing/invalidEvent"],
-    counts: ["missingLetters", "failedCalls"]
-  },
   { name: "each message of a trickle causes questions", cells: cellsIn("trickle"), counts: ["calmRequests"] }
 ]
 
+const upgradeStep = "Pass the signal on"
+
 /** A release empties this list. */
-export const accepted: ReadonlyArray<AcceptedDifference> = []
+export const accepted: ReadonlyArray<AcceptedDifference> = [
+  // The promise of a call that has timed out keeps its key, for at most a minute.
+  { cells: cellsOf(["timedProjector"], ["slowCall", "hang"]), count: "drainSeconds", upTo: 65, upgradeStep },
+  { cells: ["timedProjector/hang"], count: "handler_abandoned", upTo: 1, upgradeStep },
+  // An interrupted job is awaited for the time of its `Effect.timeout`. It is reported after a minute, and no longer abandoned.
+  {
+    cells: cellsOf(["timedJobs"], ["unload", "cut", "hangAndUnload"]),
+    count: "handler_stalled",
+    upTo: 15,
+    upgradeStep
+  },
+  { cells: ["timedJobs/hangAndUnload"], count: "drainSeconds", upTo: 270, upgradeStep }
+]

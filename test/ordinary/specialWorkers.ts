@@ -93,8 +93,13 @@ export const specialWorkers = {
     traffic: (second) => steadyOrders(second).filter(({ tenant }) => tenant === "acme"),
     effect: ({ Consumer, Producer }, { audit, database, orders }) =>
       Effect.gen(function*() {
-        const deadLetter = { maxRedeliverCount: 2 }
-        const consumer = yield* Consumer.make({ topic: orders, subscription, type: "keyShared", deadLetter })
+        const consumer = yield* Consumer.make({
+          topic: orders,
+          subscription,
+          type: "keyShared",
+          nackDelay: "1 second",
+          deadLetter: { maxRedeliverCount: 2 }
+        })
         const handle = Effect.fnUntraced(function*({ value }: { readonly value: OrderEvent }) {
           const validate = Effect.try(() => database.validate(value))
           const [producer] = yield* Effect.all([Producer.make({ topic: audit }), validate], { concurrency: 2 })
