@@ -36,7 +36,7 @@ const ofValibot: Advice = {
 const ofArkType: Advice = {
   dropping: `"+": "delete"`,
   keeping: `"[string]": "unknown"`,
-  declaring: "type({ ... }).pipe(f, schema)",
+  declaring: `type({ "+": "delete", ... }).pipe(f, schema)`,
   omitting: ".omit()",
   date: `type("Date | string.date.parse")`
 }

@@ -61,6 +61,14 @@ describe.each(eachLibrary)("a transform of %s", (_, library) => {
 
   it.each<[string, AnySchema, unknown?]>([
     ["drops a literal", transform(object({ price: text, passwordHash: literal(passwordHash) }), drop)],
+    [
+      "drops a literal that is declared behind a preprocessor",
+      transform(library.preprocess(same, object({ price: text, passwordHash: literal(passwordHash) })), drop)
+    ],
+    [
+      "empties its own field behind a preprocessor",
+      library.preprocess(same, object({ price: text, passwordHash: transform(text, () => undefined) }))
+    ],
     ["renames the key", transform(account, (it) => ({ ...drop(it), hash: it.passwordHash }))],
     ["uses the key for another field", transform(account, (it) => ({ price: it.price + it.passwordHash }))],
     [
@@ -97,6 +105,10 @@ describe("a dropped key", () => {
   it.each<[string, AnySchema]>([
     ["a pipe", account.pipe(z.object({ price: z.string() }) as never)],
     ["a transform that waits", account.transform(async (it) => drop(it))],
+    [
+      "a transform after a preprocessor and a constant",
+      z.preprocess(same, account.extend({ a: z.string().default("a") })).transform(drop)
+    ],
     ["overwrite", account.overwrite(drop)],
     ["z.codec", z.codec(account, z.any(), { decode: drop, encode: same })],
     ["a transform within a fallback", account.transform(drop).catch(clean)],

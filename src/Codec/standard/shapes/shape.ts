@@ -155,6 +155,13 @@ export const restFor = (shape: Pick<ObjectShape, "others" | "othersFor">, key: s
 export const fieldsNamed = (shapes: ReadonlyArray<Shape>, key: string): ReadonlyArray<Shape> =>
   shapes.flatMap(layersOf).flatMap((it) => it.kind === "object" ? it.fields().get(key) ?? [] : [])
 
+/** The shapes that may declare the keys of a value. Those after a preprocessor are among them. */
+export const declarersOf: (shape: Shape) => ReadonlyArray<Shape> = memoize((shape) =>
+  layersOf(shape).flatMap((it) =>
+    it.kind === "function" && layersOf(it).some(({ kind }) => kind === "open") ? it.later.flatMap(declarersOf) : [it]
+  )
+)
+
 /** The shapes directly within a shape, but for the fields of an object. */
 export const namelessPartsOf = (shape: Shape): ReadonlyArray<Shape> => [
   ..."inner" in shape ? [shape.inner] : [],

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util"
 import { ownField, type PlainObject } from "../../plainData.ts"
 import { isPlain } from "../json.ts"
 import { valueAt } from "../paths.ts"
-import { coreOf, fieldsNamed, type FunctionShape, layersOf, restFor, type Shape } from "../shapes/shape.ts"
+import { coreOf, declarersOf, fieldsNamed, type FunctionShape, restFor, type Shape } from "../shapes/shape.ts"
 import type { Steps } from "../soon.ts"
 import type { Verdict } from "../validation.ts"
 import { type Call, keysOf } from "./part.ts"
@@ -32,7 +32,7 @@ const isLiteral = (shape: Shape, json: unknown): boolean => {
 
 const shapesAt = (shapes: ReadonlyArray<Shape>, key: string): ReadonlyArray<Shape> => [
   ...new Set(
-    shapes.flatMap(layersOf).map((it) =>
+    shapes.flatMap(declarersOf).map((it) =>
       it.kind === "object"
         ? it.fields().get(key) ?? restFor(it, key)
         : it.kind === "list" && (it.items[Number(key)] ?? it.others)
@@ -45,7 +45,9 @@ const missingKeysOf = (shapes: ReadonlyArray<Shape>, json: unknown, output: unkn
   if (!areAlike(json, output)) return []
   const [before, after, isList] = [json as PlainObject, output as PlainObject, Array.isArray(json)]
   // A declared key may be a constant default, which the message needn't hold.
-  if (Object.keys(after).some((key) => !Object.hasOwn(before, key) && fieldsNamed(shapes, key).length === 0)) return []
+  const isNew = (key: string) =>
+    !Object.hasOwn(before, key) && fieldsNamed(shapes.flatMap(declarersOf), key).length === 0
+  if (Object.keys(after).some(isNew)) return []
   return Object.keys(before).flatMap((key): ReadonlyArray<Keys> => {
     const [given, made] = [before[key], ownField(after, key)]
     if (made === undefined) {
@@ -75,10 +77,10 @@ function* droppedBy(shape: FunctionShape, json: unknown, output: unknown): Steps
   const { inner } = shape
   // zod's `overwrite` is a part of the schema that it follows, so that schema can't run without it.
   const input: Verdict<unknown> = inner.schema === shape.schema ? { value: json } : yield* readingOf(inner, json)
-  if (input.problem !== undefined || droppedKeyOf(inner, json, input.value, output) === undefined) return undefined
+  if (input.problem !== undefined || droppedKeyOf(shape, json, input.value, output) === undefined) return undefined
   // Another function around this one may have moved the key.
   const own = yield* readingOf(shape, json)
-  return own.problem === undefined ? droppedKeyOf(inner, json, input.value, own.value) : undefined
+  return own.problem === undefined ? droppedKeyOf(shape, json, input.value, own.value) : undefined
 }
 
 /** `whole` is the JSON of the message, and `result` is what the whole schema has made of it. It doesn't throw. */
@@ -91,7 +93,7 @@ export function* refusalForDrops(
     try {
       const place = keysOf(part)
       const [json, output] = [valueAt(whole, place), valueAt(result, place)]
-      if (missingKeysOf([shape.inner], json, output).length === 0) continue
+      if (missingKeysOf([shape], json, output).length === 0) continue
       const keys = yield* droppedBy(shape, json, output)
       if (keys !== undefined) return droppedKey(part, keys)
     } catch (thrown) {

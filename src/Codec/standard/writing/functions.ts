@@ -103,17 +103,21 @@ function* writeOrPrune(write: Write, shape: FunctionShape, part: Part): Steps<un
   }
 }
 
+const isPreprocessor = (receiver: FunctionShape): boolean =>
+  receiver.later.length > 0 && layersOf(receiver).some((it) => isPreprocessed(it, { receiver }))
+
 export const writeForFunction = (write: Write, shape: FunctionShape, part: Part): Soon<unknown> => {
   const [late] = lateDefaultsOf(shape)
   if (late !== undefined) throw lateDefault(part, late)
   if (!isObjectOrArray(part.value)) return writeInput(write, shape, part)
-  const mayPrune = part.functionGets !== "raw" && isPreprocessor(shape)
-  const written = mayPrune ? runSteps(writeOrPrune(write, shape, part)) : writeInput(write, shape, part)
+  const preprocesses = isPreprocessor(shape)
+  const written = preprocesses && part.functionGets !== "raw"
+    ? runSteps(writeOrPrune(write, shape, part))
+    : writeInput(write, shape, part)
+  // What a preprocessor drops is already known, and the schema after it has calls of its own.
+  if (preprocesses && !shape.goesOn) return written
   return mapSoon(written, (json) => ((part.send.calls ??= []).push({ shape, part }), json))
 }
-
-const isPreprocessor = (receiver: FunctionShape): boolean =>
-  receiver.later.length > 0 && layersOf(receiver).some((it) => isPreprocessed(it, { receiver }))
 
 /** Whether a function gets a part through `shape` with keys that only the schema after that function declares. */
 export const isPreprocessed = (shape: Shape, { receiver }: Pick<Part, "receiver">): boolean =>

@@ -27,11 +27,9 @@ const unfit = (problem: string) => new Refusal(`the value doesn't fit its schema
 
 /** The schema has run, and has refused the JSON. */
 export const unfitJson = ({ hasText, schema }: Send, problem: string, place?: Place) => {
-  const hint = hasText ?
-    ". A Date or a bigint is sent as text. Where a preprocessor, a fallback or another member of a union may get that text, " +
-    `the schema has to accept text for it, as ${adviceFor(schema).date} does for a Date` :
-    ""
-  return unfit(`${place === undefined ? "" : at(place)}${problem}${hint}`)
+  const hint = ". A Date or a bigint is sent as text. Where a preprocessor, a fallback or another member of a union " +
+    `may get that text, the schema has to accept text for it, as ${adviceFor(schema).date} does for a Date`
+  return unfit(`${place === undefined ? "" : at(place)}${problem}${hasText ? hint : ""}`)
 }
 
 export const otherType = (part: Part) =>
@@ -83,20 +81,15 @@ export const removedKey = (part: Part, keys: ReadonlyArray<string | number>) =>
 export const droppedKey = (place: Place, keys: ReadonlyArray<string | number>) =>
   new Refusal(
     `a transform or a pipe drops the key ${pathOf(place, keys)}, but the message would hold it. Take it out of the ` +
-      `schema in front of that step with ${
-        adviceFor(place.send.schema).omitting
-      }, or leave it out of a record's value. ` +
-      "If the message may hold the key, drop it in your handler"
+      `schema in front of that step with ${adviceFor(place.send.schema).omitting}, ` +
+      "or leave it out of a record's value. If the message may hold the key, drop it in your handler"
   )
 
 export const hiddenField = (holder: Part, key: string) =>
   new Refusal(
-    `${
-      pathOf(holder, [key])
-    }: the instance has this field, but its toJSON leaves it out, so consumers would not get its value. ` +
-      `Let toJSON give it, send a plain object, or take it out of the schema with ${
-        adviceFor(holder.send.schema).omitting
-      }`
+    `${pathOf(holder, [key])}: the instance has this field, but its toJSON leaves it out, ` +
+      "so consumers would not get its value. Let toJSON give it, send a plain object, " +
+      `or take it out of the schema with ${adviceFor(holder.send.schema).omitting}`
   )
 
 export const lateDefault = (part: Part, path: string) => {

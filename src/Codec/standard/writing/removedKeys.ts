@@ -5,7 +5,7 @@
  */
 import { isObject, type PlainObject } from "../../plainData.ts"
 import { fieldOf } from "../json.ts"
-import { layersOf, type ObjectShape, type Shape } from "../shapes/shape.ts"
+import { declarersOf, type ObjectShape, type Shape } from "../shapes/shape.ts"
 
 /** The values at one path, before and after the function. */
 interface Column {
@@ -25,12 +25,6 @@ const columnOf = ({ after, before }: Column, partsOf: (holder: unknown) => Reado
   before: before.filter((it) => !isAbsent(it)).flatMap(partsOf),
   after: after.filter((it) => !isAbsent(it)).flatMap(partsOf)
 })
-
-/** The shapes that may declare the keys of a value. Those after a further preprocessor are among them. */
-const declarersOf = (shape: Shape): ReadonlyArray<Shape> =>
-  layersOf(shape).flatMap((it) =>
-    it.kind === "function" && layersOf(it).some(({ kind }) => kind === "open") ? it.later.flatMap(declarersOf) : [it]
-  )
 
 const restsOf = (holders: ReadonlyArray<{ readonly others: Shape | string }>): ReadonlyArray<Shape> =>
   holders.flatMap(({ others }) => typeof others === "object" ? [others] : [])
