@@ -63,16 +63,6 @@ export const bounds: ReadonlyArray<Bound> = [
 
 /** Whoever mends one of these faults deletes its entry. */
 export const expectedFailures: ReadonlyArray<ExpectedFailure> = [
-  {
-    name: "a backlog on many topics leaves each topic's batch half done",
-    cells: [...cellsOf(["backlog"], ["restart", "kill", "cut"]), "backlogByKey/kill", "backlogIterating/kill"],
-    counts: ["repeats"]
-  },
-  {
-    name: "idle topics slow a busy one",
-    cells: cellsOf(["largeBesideIdle"], ["none", "kill"]),
-    counts: ["drainSeconds", "waiting"]
-  },
   { name: "each message of a trickle causes questions", cells: cellsIn("trickle"), counts: ["calmRequests"] }
 ]
 
@@ -90,5 +80,12 @@ export const accepted: ReadonlyArray<AcceptedDifference> = [
     upTo: 15,
     upgradeStep
   },
-  { cells: ["timedJobs/hangAndUnload"], count: "drainSeconds", upTo: 270, upgradeStep }
+  { cells: ["timedJobs/hangAndUnload"], count: "drainSeconds", upTo: 270, upgradeStep },
+  // All 16 handlers now work beside idle topics, so a kill finds as many batches half done as without those.
+  {
+    cells: ["largeBesideIdle/kill"],
+    count: "repeats",
+    upTo: 32,
+    upgradeStep: "lower the producers' `batching.maxMessages`"
+  }
 ]
