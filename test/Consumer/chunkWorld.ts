@@ -70,9 +70,12 @@ const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
         broker.closeConsumer({ name: "victim" })
         return Effect.delay(close, 1)
       }))
-  /** Leaves out the subscriptions that check an idle topic. They read nothing, and `ClosedTopic.test.ts` counts them. */
+  /** Leaves out the subscriptions and void acknowledgements that check an idle topic. They read nothing, and `ClosedTopic.test.ts` counts them. */
   const count = (type: TestBroker.CommandName) =>
-    broker.commands.filter((it) => it.type === type && !it.command.subscribe?.subscription.includes("-idle-")).length
+    broker.commands.filter((it) =>
+      it.type === type && !it.command.subscribe?.subscription.includes("-idle-") &&
+      it.command.ack?.messageId[0]?.entryId.low !== -1
+    ).length
   const subscriptions = () => Object.keys(broker.stats(topic.name).subscriptions)
   return {
     broker,

@@ -58,12 +58,12 @@ describe.skipIf("missing" in given || isSkipped)("a subscription that is created
       Effect.gen(function*() {
         const log = logs()
         const takes = yield* log.within(Effect.all(Array.from({ length: rounds }, (_, round) => race(round))))
-        const got = yield* Effect.forEach(takes.flat(), (take) => Effect.timeoutOption(take, "60 seconds"), {
+        const got = yield* Effect.forEach(takes.flat(), (take) => Effect.timeoutOption(take, "150 seconds"), {
           concurrency: "unbounded"
         })
         assert.strictEqual(got.filter(Option.isNone).length, 0, "silent consumers")
         const warnings = log.lines.filter((line) => line.includes("without closing the consumer"))
         yield* Effect.promise(() => annotate(`${warnings.length} consumers were left behind`))
-      }).pipe(Effect.scoped, Effect.provide(client)), 300_000)
+      }).pipe(Effect.scoped, Effect.provide(client)), 400_000)
   }
 })

@@ -26,6 +26,8 @@ export interface BrokerView {
   readonly unacknowledged: number
   /** Whether the broker has stopped delivering, because the consumer has too many unacknowledged messages. */
   readonly isBlocked: boolean
+  /** The consumer's acknowledgements a second, in the broker's latest period of statistics. */
+  readonly ackRate: number
 }
 
 export const lastOf = (connection: Connection, { consumerId, partition = -1, topic }: Subscribed): Answer<Last> =>
@@ -54,7 +56,8 @@ export const viewOf = (connection: Connection, { consumerId, topic }: Subscribed
       permits: stats!.availablePermits.low | 0,
       backlog: Uint64.toNumber(stats!.msgBacklog),
       unacknowledged: Uint64.toNumber(stats!.unackedMessages),
-      isBlocked: stats!.blockedConsumerOnUnackedMsgs
+      isBlocked: stats!.blockedConsumerOnUnackedMsgs,
+      ackRate: stats!.messageAckRate
     })),
     orUnknown
   )

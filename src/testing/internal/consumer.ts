@@ -1,5 +1,6 @@
 /** The broker-side state of a consumer, including its flow permits, and the interface to its connection. */
 import type { BaseCommandInput } from "../../Protocol/PulsarApiGenerated.js"
+import { Rate } from "./rate.ts"
 
 /** The connection as topics and subscriptions see it. Only the liveness check is asynchronous. */
 export interface Link {
@@ -54,6 +55,7 @@ export interface ConsumerOptions {
   readonly readsCompacted?: boolean
   /** The consumer's sticky hash ranges on a Key_Shared subscription. */
   readonly ranges: ReadonlyArray<{ readonly start: number; readonly end: number }>
+  readonly subscribedAt: number
 }
 
 export class Consumer {
@@ -79,6 +81,7 @@ export class Consumer {
   /** The indexes of the dispatched and unacknowledged entries, on Shared and Key_Shared. */
   readonly pending = new Set<number>()
   unackedMessages = 0
+  readonly ackRate: Rate
   messagesOut = 0
   bytesOut = 0
 
@@ -90,6 +93,7 @@ export class Consumer {
     this.epoch = options.epoch
     this.metadata = options.metadata
     this.ranges = options.ranges
+    this.ackRate = new Rate(options.subscribedAt)
     this.isAutoConsume = options.isAutoConsume ?? false
     this.readsCompacted = options.readsCompacted ?? false
   }

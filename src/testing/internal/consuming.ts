@@ -181,7 +181,8 @@ const onSubscribe: Handler = (connection, command) => {
       readsCompacted: subscribe.readCompacted,
       epoch: Object.hasOwn(subscribe, "consumerEpoch") ? Uint64.toNumber(subscribe.consumerEpoch) : undefined,
       metadata: fromPairs(subscribe.metadata),
-      ranges: subscribe.keySharedMeta?.hashRanges ?? []
+      ranges: subscribe.keySharedMeta?.hashRanges ?? [],
+      subscribedAt: connection.broker.now()
     })
     connection.consumers.set(id, { consumer, subscription, topic })
     subscription.add(consumer, type, keyPolicy(subscribe.keySharedMeta))
@@ -217,6 +218,7 @@ const onAck: Handler = (connection, { ack }) => {
   // An ACK for an unknown consumer gets no response.
   const place = connection.consumers.get(Uint64.toNumber(consumerId))
   if (place === undefined) return
+  place.consumer.ackRate.add(messageId.length, connection.broker.now())
   const error = Object.hasOwn(ack!, "validationError") ? validationErrors[validationError] : undefined
   const transaction = connection.broker.cluster.transactionOf(ack!, place.topic, place.subscription.name)
   const refused = transaction && place.subscription.acknowledgeIn(transaction, messageId)
@@ -336,6 +338,7 @@ export const consuming: Handlers = {
         availablePermits: Math.max(0, consumer.permits),
         unackedMessages: consumer.unackedMessages,
         blockedConsumerOnUnackedMsgs: false,
+        messageAckRate: consumer.ackRate.at(connection.broker.now()),
         type: subscription.dispatcher?.type ?? "Exclusive",
         msgBacklog: subscription.cursor.backlog(topic.log.end)
       }

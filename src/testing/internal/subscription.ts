@@ -138,6 +138,8 @@ export class Subscription {
     }
     for (const id of ids) {
       const position = positionOf(id)
+      // A client acknowledges the id `-1:-1` only for its statistics.
+      if (!cumulative && position.ledgerId === -1) continue
       const left = id.ackSet.length > 0 ? id.ackSet.map(Uint64.toBigInt) : undefined
       this.acks.push({
         ...position,

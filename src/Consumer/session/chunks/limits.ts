@@ -125,8 +125,12 @@ export const maxWatched = 10_000
 
 // ---- watching the oldest entry ---------------------------------------------------------------------------------
 
-/** How often a consumer asks for the mark-delete position. Each answer costs the broker a read. */
+/** How often a consumer that expects chunks asks for the mark-delete position. Each answer costs the broker a read. */
 export const lookMillis = 10_000
+/** How long any other consumer asks that often, after it has found a backlog at its subscribe, or at its first silence beside one. */
+export const waryMillis = 120_000
+/** Otherwise it looks once a minute, and reads the oldest entry at the second look of a standstill. */
+export const calmStalledMillis = 55_000
 /** After a remedy the next standstill is often of the same kind. So for a while the looks come quickly. */
 export const eager = { lookMillis: 1000, forMillis: 60_000 }
 /** Messages that share a grace are rescued one after the other. The patience lets a peer show a message that it has only just got. */

@@ -2,7 +2,7 @@
 import type * as Effect from "effect/Effect"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
-import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
+import type { BrokerView, Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
@@ -31,12 +31,19 @@ export interface WatchDeps {
 
 export type CheckDeps = WatchDeps & { readonly watch: Watching }
 
+/** `"unchanged"` is a backlog whose positions have stood for long. The statistics were not asked then, and a check leaves it at that. */
+export type CalmLast = Last | "empty" | "unchanged"
+
+/** The broker is asked at the first use of an answer, once for all checks that are due together. */
 export interface Sight {
   readonly connection: Connection
-  /** The broker is asked at the first use, once for all checks that are due together. */
+  /** Whether this is the look of a minute, at which all calm checks are due. */
+  readonly isMinute: boolean
+  /** The broker reads an entry for this answer, and none for `view`. */
   readonly last: Answer<Last>
-  /** Whether a consumer that has long been idle still has no backlog. The broker reads an entry for `last`, and none for this. */
-  readonly isStillEmpty: Effect.Effect<boolean>
+  readonly view: Answer<BrokerView>
+  /** For a check that suspects nothing. It costs one question, or two if the backlog has changed. Its positions may be minutes old. */
+  readonly calmLast: Answer<CalmLast>
 }
 
 export interface Check {
@@ -56,6 +63,12 @@ export interface Watching {
   readonly isQuiet: boolean
   /** Whether a chunk has ever arrived. */
   readonly hasSeenChunk: boolean
+  /** Whether a chunk has arrived, or an option shows that some will. */
+  readonly expectsChunks: boolean
+  /** The time to the look of the next minute. */
+  readonly untilMinute: number
+  /** Whether nothing has arrived for a minute, and the latest check has found no backlog. */
+  readonly isLongEmpty: boolean
   /** Whether the rescue is on, on a subscription and a broker that can withhold a message. */
   readonly rescues: boolean
   /** Whether the broker has stopped at its limit of unacknowledged messages. */
@@ -66,6 +79,8 @@ export interface Watching {
   readonly hasOldest: boolean
   /** The uuids of this consumer's unfinished messages that must not expire: their next chunk is stored, or they are skipped. */
   readonly withheld: ReadonlyArray<string>
+  /** Whether all received messages are acknowledged, as far as these answers show. */
+  holdsNothing(mark: EntryId | undefined, view: BrokerView | undefined): boolean
   /** Plans a look, unless an earlier one is planned. */
   lookIn(check: Check, millis: number): void
 }

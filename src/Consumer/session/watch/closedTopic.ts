@@ -1,102 +1,140 @@
 /**
- * Pulsar 2.10.5 to 5.0.1 can leave a consumer on a closed topic, if its subscription is created during an unload or a deletion. This check
+ * Pulsar 2.10.5 to 5.0.2 can leave a consumer on a closed topic, if its subscription is created during an unload or a deletion. This check
  * detects that. It can go when all supported brokers close such a consumer (`leavesOnClosedTopics`).
  *
- * The closed topic answers every request as an idle one does. Only a new subscription reaches the open topic, and it shows a difference only
- * after the next message. So this check repeats until the consumer's own topic grows, which a closed one can't.
+ * The closed topic answers every request as an idle one does, but the broker computes rates only for the consumers of its open topics. So the
+ * consumer sends *void* acknowledgements, which name no entry, and reads its rate of acknowledgements each minute. A rate that changes proves
+ * that the topic is open. One reading doesn't, because the broker may have computed it while the topic was closing.
+ *
+ * A rate that stays the same proves nothing, because `statsUpdateFrequencyInSecs` may be longer. Then `endComparison.ts` begins, which needs a new
+ * message on the topic. After six minutes without any proof, the consumer subscribes again on suspicion.
  */
 import * as Effect from "effect/Effect"
-import * as Result from "effect/Result"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
-import * as ServerError from "../../../Client/connection/serverError.ts"
-import type { Unknown } from "../../../Client/inquiry/answer.ts"
-import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
-import { lockOf, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
-import type { EntryId } from "../../../MessageId.ts"
-import { isBefore } from "../../../MessageId/entryOrder.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, CheckDeps, Sight } from "./check.ts"
+import { closingMillis, EndComparison } from "./endComparison.ts"
 
-const purpose = "idle"
-/** A topic that is closing still stores the writes in flight, so its growth counts only after this time. */
-const closingMillis = 4000
-/** Each check comes when the subscribe is so many times as old. There is no cap, because Pulsar 4.1 and 4.2 keep the cursor of each. */
-const fading = 4
-/** A new message or an ordinary unload can fall between two answers, so they must differ again after this time. */
-const confirmMillis = 1000
+/** After so many readings without a proof, the consumer subscribes again. That allows for a period of five minutes. */
+const maxReadings = 6
+/**
+ * Each void acknowledgement halves the time to the next reading, while that is longer than this. So one falls into the broker's latest
+ * period: at first if that lasts a minute, and later even if it lasts only a second.
+ */
+const halvingMillis = { first: 45_000, later: 500 }
 
-interface Found {
-  readonly last: EntryId | undefined
-  readonly arrivals: number
-  isSuspect: boolean
+interface Deps extends CheckDeps {
+  /** Subscribes again without a warning. */
+  readonly onSuspicion: () => void
 }
 
-type End = Result.Result<Last, Unknown>
-
-/** Compares the consumer's own answer with that of a new subscription. */
-const seemsClosed = (own: End, fresh: End): boolean => {
-  if (Result.isSuccess(fresh)) {
-    return Result.isSuccess(own) ? isBefore(own.success.last, fresh.success.last) : own.failure.isRefused
-  }
-  return ServerError.isTopicNotFound(fresh.failure.error) || ServerError.isOfOtherBroker(fresh.failure.error)
+/** What one subscribe has done to learn its rate. */
+interface Trial {
+  /** Whether the application has begun to receive. */
+  isReceiving: boolean
+  /** The void acknowledgements since the latest reading. */
+  voidAcks: number
+  readings: number
+  /** The latest rate that the broker has named. */
+  rate: number | undefined
 }
 
-/** Whether a permission or a policy forbids the check. The broker logs each such refusal. A topic may be full only during a deploy. */
-const isForbidden = (fresh: End): boolean =>
-  Result.isFailure(fresh) && ["AuthorizationError", "NotAllowedError"].includes(fresh.failure.error.reason._tag) &&
-  !ServerError.isTopicFull(fresh.failure.error)
+export class ClosedTopic extends SessionComponent<Deps> implements Check {
+  private isOpen = false
+  /** The cut-offs before the latest subscribe that may have created the subscription, and its time. */
+  private created: { readonly cutOffs: number; readonly at: number } | undefined
+  private trial: Trial | undefined
+  /** Most sessions never need it. */
+  private comparison: EndComparison | undefined
+  /** A broker may compute no rates at all. So after one resubscribe, the next needs a broker that has shown a rate on time. */
+  private maySuspect = true
 
-export class ClosedTopic extends SessionComponent<CheckDeps> implements Check {
-  /** The previous look since the subscribe. */
-  private before: Found | undefined
-  /** The time from which the checks fade, and that of the next one. */
-  private plan: { readonly cutOffs: number; readonly since: number; next: number } | undefined
-
-  onSubscribed(): void {
+  onSubscribed({ options, serverVersion }: Connection): void {
     const { subscription: { cutOffs, subscribedAt }, watch } = this.deps
-    // On Exclusive and Failover each nack brings a resubscribe. That creates no subscription, so the checks go on fading.
-    if (this.plan?.cutOffs !== cutOffs || this.settings.positionKind !== "durable") {
-      this.plan = { cutOffs, since: subscribedAt, next: subscribedAt }
+    // On Exclusive and Failover each nack brings a resubscribe. That creates no subscription, so the earlier findings hold.
+    if (this.created?.cutOffs !== cutOffs || this.settings.positionKind !== "durable") {
+      this.created = { cutOffs, at: subscribedAt }
+      this.isOpen = false
     }
-    this.before = undefined
-    watch.lookIn(this, Math.max(closingMillis, this.plan.next - subscribedAt))
+    this.comparison?.stop()
+    this.trial = undefined
+    if (this.isOpen) return
+    // A proxy names its own version, and the broker behind it may be older.
+    const isKnownToIgnore = options.proxyToBroker === undefined && BrokerVersion.ignoresVoidAcks(serverVersion)
+    if (!this.settings.singleActive && !isKnownToIgnore) return this.compareEnds()
+    this.trial = { isReceiving: false, voidAcks: 0, readings: 0, rate: undefined }
+    watch.lookIn(this, closingMillis)
   }
 
-  look({ connection, last }: Sight): Effect.Effect<number | undefined> {
-    return Effect.gen({ self: this }, function*() {
-      const { before, deps: { buffer, subscription, timers, watch } } = this
-      const began = timers.now
-      const age = began - subscription.subscribedAt
-      if (age < closingMillis) return closingMillis - age
-      const own = yield* Effect.result(last)
-      const end = Result.getOrUndefined(own)?.last
-      const found: Found = this.before = { last: end ?? before?.last, arrivals: watch.arrivals, isSuspect: false }
-      if (before === undefined) return closingMillis
-      if (before.last !== undefined && end !== undefined && isBefore(before.last, end)) return undefined
-      const isWaiting = found.arrivals === before.arrivals && !buffer.permits.isExhausted
-      const fresh = isWaiting ? yield* this.freshEnd(connection) : undefined
-      found.isSuspect = fresh !== undefined && seemsClosed(own, fresh) && !subscription.isSeeking
-      if (!found.isSuspect) {
-        const plan = this.plan!
-        const wait = fresh !== undefined && isForbidden(fresh) ? Infinity : (fading - 1) * (began - plan.since)
-        plan.next = timers.now + wait
-        return wait
-      }
-      if (!before.isSuspect) return confirmMillis
-      this.deps.onTopicClosed()
-      return undefined
+  /** Begins the comparison, unless it is running or needless. */
+  compareEnds(): void {
+    if (this.isOpen) return
+    this.comparison ??= new EndComparison(this.deps, { ...this.deps, onGrown: () => this.onOpen() })
+    this.comparison.start(this.created!.at)
+  }
+
+  look(sight: Sight): Effect.Effect<number | undefined> {
+    const { trial } = this
+    if (trial === undefined) return Effect.undefined
+    return Effect.map(sight.isMinute ? this.onMinute(trial, sight) : Effect.void, () => {
+      if (this.trial !== trial) return undefined
+      const { untilMinute } = this.deps.watch
+      // The first rate falls by itself.
+      if (trial.readings === 1 && trial.rate) return untilMinute
+      this.acknowledgeVoid(trial)
+      return untilMinute > halvingMillis[trial.readings === 0 ? "first" : "later"]
+        ? Math.ceil(untilMinute / 2)
+        : untilMinute
     })
   }
 
-  private freshEnd(connection: Connection): Effect.Effect<End> {
-    const { position: { readsCompacted: readCompacted }, subscription } = this.deps
-    // With a fixed name, refusals leave only one subscription behind, however often a service restarts.
-    const place = BrokerVersion.keepsRefusedSubscriptions(connection.serverVersion) ? lockOf(purpose, "") : { purpose }
-    return subscribeTemporarily(subscription.askerOn(connection), { ...place, readCompacted }).pipe(
-      Effect.flatMap(({ last }) => last),
-      Effect.scoped,
-      Effect.result
-    )
+  /** Any acknowledgement makes the broker announce the end of a terminated topic, after which the application can't seek. */
+  private acknowledgeVoid(trial: Trial): void {
+    const { ackSender, consumer: { queue }, subscription, watch } = this.deps
+    trial.isReceiving ||= watch.furthest !== undefined || queue.isAwaited
+    if (!trial.isReceiving || subscription.isSeeking) return
+    ackSender.sendVoid()
+    trial.voidAcks++
+  }
+
+  private onMinute(trial: Trial, sight: Sight): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function*() {
+      if (trial.voidAcks === 0 && trial.readings === 0) return this.compareEnds()
+      const { rate: before } = trial
+      const rate = (yield* Effect.orElseSucceed(sight.view, () => undefined))?.ackRate
+      if (this.trial !== trial) return
+      trial.rate = rate ?? before
+      if (before !== undefined && trial.rate !== before) return this.onOpen()
+      if (++trial.readings === 1 && rate) return void (this.maySuspect = true)
+      this.compareEnds()
+      if (trial.readings < maxReadings) return
+      if (this.maySuspect) yield* this.suspect(trial, sight)
+      else this.trial = undefined
+    })
+  }
+
+  /** Subscribes again, unless that would repeat a message or miss one. */
+  private suspect(trial: Trial, sight: Sight): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function*() {
+      const { deps: { subscription, watch, watch: { arrivals } }, settings: { positionKind, singleActive } } = this
+      const positions = yield* Effect.orElseSucceed(sight.last, () => undefined)
+      const view = yield* Effect.orElseSucceed(sight.view, () => undefined)
+      if (this.trial !== trial) return
+      if (this.comparison!.showsGrowth(positions)) return this.onOpen()
+      // The broker would delete a non-durable Shared subscription, and its delayed messages would be missed.
+      const mayMiss = positionKind !== "durable" && !singleActive && view?.backlog !== 0
+      const isIdle = watch.arrivals === arrivals && watch.holdsNothing(positions?.mark, view) && !watch.hasOldest
+      if (mayMiss || !isIdle || subscription.isSeeking) return
+      this.maySuspect = false
+      this.trial = undefined
+      this.deps.onSuspicion()
+    })
+  }
+
+  private onOpen(): void {
+    this.isOpen = true
+    this.trial = undefined
+    this.comparison?.stop()
   }
 }

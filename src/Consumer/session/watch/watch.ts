@@ -1,6 +1,8 @@
 /**
- * The one watch of a session for messages that don't arrive. It has the timer, and asks the broker for its positions. Four checks
- * gather facts and apply remedies. For chunked messages, the pure functions of `chunked/verdicts.ts` choose the remedy.
+ * The one watch of a session for messages that don't arrive. It has the timer of four checks, which gather facts and apply remedies.
+ * For chunked messages, the pure functions of `chunked/verdicts.ts` choose the remedy.
+ *
+ * A check that suspects nothing is *calm*. All calm checks look once a minute (`minutes.ts`), and share the broker's answers (`sight.ts`).
  *
  * | check | what it finds out |
  * | --- | --- |
@@ -14,15 +16,19 @@ import { isChunk } from "../../../Chunking/reducer.ts"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
+import type { BrokerView } from "../../../Client/inquiry/consumerQuestions.ts"
 import { type EntryId, further } from "../../../MessageId.ts"
+import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { SessionComponent } from "../sessionComponent.ts"
-import type { Check, Sight, WatchDeps, Watching } from "./check.ts"
+import type { Check, WatchDeps, Watching } from "./check.ts"
 import { OldestEntry } from "./chunked/oldestEntry.ts"
 import { Unfinished } from "./chunked/unfinished.ts"
 import { ClosedTopic } from "./closedTopic.ts"
 import type { SessionWatch } from "./interface.ts"
+import { minuteMillis, Minutes } from "./minutes.ts"
 import { ReadingPauses } from "./readingPauses.ts"
+import { Sights } from "./sight.ts"
 import { Silence } from "./silence.ts"
 
 export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, Watching {
@@ -34,9 +40,15 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
   private readonly silence: Silence = new Silence(this.deps, {
     ...this.deps,
     watch: this,
-    onIdleBacklog: () => this.deps.shared && this.oldestEntry.want(),
+    onIdleBacklog: (isUnusual) => {
+      if (this.deps.shared !== undefined) this.oldestEntry.onIdleBacklog(isUnusual)
+      // No delayed message and no peer explains it here.
+      if (this.settings.singleActive) this.closedTopic?.compareEnds()
+    },
     onIdleResubscribe: () => this.oldest?.onIdleResubscribe()
   })
+  private readonly sights: Sights = new Sights(this.deps, { chunks: this.deps.chunks, watch: this })
+  private readonly minutes = new Minutes()
   private closedTopic: ClosedTopic | undefined
   /** Most sessions never need these two. */
   private unfinished: Unfinished | undefined
@@ -64,6 +76,19 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
       (standstill.hasLock || standstill.isRescueNear || standstill.holder.own !== undefined)
   }
 
+  get expectsChunks(): boolean {
+    return this.hasSeenChunk || this.settings.hasChunkOptions
+  }
+
+  get untilMinute(): number {
+    const { now } = this.deps.timers
+    return this.minutes.next(now) - now
+  }
+
+  get isLongEmpty(): boolean {
+    return this.silence.isLongEmpty
+  }
+
   get rescues(): boolean {
     return this.mayWithhold && this.settings.rescueMillis !== undefined
   }
@@ -71,7 +96,7 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
   get isQuiet(): boolean {
     const { deps: { consumer, subscription, timers }, settings: { positionKind } } = this
     return !consumer.idleChecks && positionKind === "durable" && !this.hasSeenChunk &&
-      consumer.stallCure === undefined && timers.now - subscription.subscribedAt >= quietAfterMillis
+      consumer.stallCure === undefined && timers.now - subscription.subscribedAt >= minuteMillis
   }
 
   get withheld(): ReadonlyArray<string> {
@@ -79,27 +104,42 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
   }
 
   findWithheld(connection: Connection): Answer<void> {
-    return this.unfinished?.readToEnd(this.sightOf(connection)) ?? Effect.void
+    return this.unfinished?.readToEnd(this.sights.open(connection, false)) ?? Effect.void
   }
 
-  onSubscribed({ serverVersion }: Connection): void {
-    const { deps: { consumer: { stallCure }, shared }, settings: { isPersistent, lastIdLags } } = this
+  /** The broker counts unacknowledged messages only on Shared and Key_Shared. */
+  holdsNothing(mark: EntryId | undefined, view: BrokerView | undefined): boolean {
+    if (!this.settings.singleActive && view !== undefined) return view.unacknowledged === 0
+    return this.furthest === undefined || (mark !== undefined && !isBefore(mark, this.furthest))
+  }
+
+  onSubscribed(connection: Connection): void {
+    const { serverVersion } = connection
+    const { deps: { consumer: { stallCure }, shared, subscription }, settings: { isPersistent, lastIdLags } } = this
     this.furthest = undefined
+    this.minutes.begin(subscription.subscribedAt)
+    this.sights.onSubscribed()
     // A non-persistent topic has no backlog.
     if (!isPersistent) return
-    this.silence.onSubscribed()
+    this.silence.onSubscribed(serverVersion)
     // A last id that lags shows no growth.
     if (this.deps.consumer.idleChecks && BrokerVersion.leavesOnClosedTopics(serverVersion) && lastIdLags !== true) {
-      const onTopicClosed = () => {
-        this.silence.onTopicClosed()
-        this.deps.onTopicClosed()
-      }
-      this.closedTopic ??= new ClosedTopic(this.deps, { ...this.deps, onTopicClosed, watch: this })
+      this.closedTopic ??= this.makeClosedTopic()
     }
-    this.closedTopic?.onSubscribed()
+    this.closedTopic?.onSubscribed(connection)
     this.mayWithhold = shared !== undefined &&
       BrokerVersion.strandsChunks(serverVersion)
-    if (this.mayWithhold && stallCure !== undefined) this.oldestEntry.want()
+    if (this.mayWithhold && (stallCure !== undefined || !this.expectsChunks)) this.oldestEntry.onSubscribed()
+  }
+
+  private makeClosedTopic(): ClosedTopic {
+    const leave = (isProven: boolean) => {
+      if (!isProven) this.oldest?.onIdleResubscribe()
+      this.silence.onTopicClosed(isProven)
+      this.deps.onTopicClosed()
+    }
+    const deps = { ...this.deps, watch: this, onTopicClosed: () => leave(true), onSuspicion: () => leave(false) }
+    return new ClosedTopic(this.deps, deps)
   }
 
   onResubscribe(): void {
@@ -117,6 +157,7 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     this.silence.onEntry(entry, isFresh)
     if (metadata === undefined) return
     if (isChunk(metadata)) {
+      if (!this.hasSeenChunk) this.oldest?.onFirstChunk()
       this.hasSeenChunk = true
       this.pauses.reset()
     }
@@ -154,7 +195,8 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
   }
 
   lookIn(check: Check, millis: number): void {
-    const due = Math.min(this.deps.timers.now + millis, this.due.get(check) ?? Infinity)
+    const { now } = this.deps.timers
+    const due = Math.min(this.minutes.align(now + millis, now), this.due.get(check) ?? Infinity)
     this.due.set(check, due)
     if (!this.looking.has(check)) this.deps.timers.setAt(this.look, due)
   }
@@ -164,7 +206,7 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     const idle = [...this.due].filter(([check]) => !this.looking.has(check))
     // A timer can fire a moment early.
     const first = Math.max(now, Math.min(now + 2, ...idle.map(([, due]) => due)))
-    const sight = connection && this.sightOf(connection)
+    const sight = connection && this.sights.open(connection, this.minutes.take(first))
     for (const [check, due] of idle) {
       if (due > first) timers.setAt(this.look, due)
       else if (sight === undefined) subscription.whenPositioned(this.lookAgain)
@@ -180,17 +222,7 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     }
   }
 
-  private sightOf(connection: Connection): Sight {
-    const { chunks, subscription } = this.deps
-    const ask = Effect.tap(
-      Effect.suspend(() => subscription.last(connection)),
-      ({ last }) => Effect.sync(() => chunks.streamed?.starving.onTopicEnd(last))
-    )
-    return { connection, last: Effect.runSync(Effect.cached(ask)), isStillEmpty: this.silence.isStillEmpty(connection) }
-  }
-
   private readonly lookAgain = (): void => this.deps.timers.startIn(this.look, afterLossMillis)
 }
 
 const afterLossMillis = 1000
-const quietAfterMillis = 60_000

@@ -1,5 +1,5 @@
 /**
- * What ordinary services ask of their broker in a day, for each consumer and partition. This is the one test that counts background
+ * What ordinary services ask of their broker, for each consumer and partition. This is the one test that counts background
  * requests, and it has only upper limits. `--silent=false` prints the counts.
  */
 import { assert, describe, it } from "@effect/vitest"
@@ -64,8 +64,8 @@ const quietClientOf = Effect.fnUntraced(function*(broker: TestBroker.TestBroker,
   return client
 })
 
-/** Plays a day on the test clock. Each replica has its own connection, and the result has their highest counts after `from`. */
-const play = async ({ idleChecks, replicas, traffic = Effect.void }: Service, from: number) => {
+/** Plays a service on the test clock. Each replica has its own connection, and the result has their highest counts after `from`. */
+const play = async ({ idleChecks, replicas, traffic = Effect.void }: Service, from: number, until: number) => {
   const day = Effect.gen(function*() {
     const broker = yield* TestBroker.TestBroker
     const count = (type: TestBroker.CommandName) => {
@@ -88,7 +88,7 @@ const play = async ({ idleChecks, replicas, traffic = Effect.void }: Service, fr
       count("GET_LAST_MESSAGE_ID"),
       count("CONSUMER_STATS")
     ]
-    yield* Effect.sleep(24 * hour - from)
+    yield* Effect.sleep(until - from)
     return { subscriptions: subscriptions(), lastIds: lastIds(), statistics: statistics() }
   })
   const broker = TestBroker.make({ transport: "memory", serverVersion: "Pulsar Server4.2.4" })
@@ -105,10 +105,10 @@ const eachOf = (seconds: number) => 24 * hour / (1000 * seconds)
 
 type Budget = Awaited<ReturnType<typeof play>>
 
-const keeps = (from: number, services: Record<string, readonly [Service, Budget]>) => {
+const keeps = (from: number, services: Record<string, readonly [Service, Budget]>, until = 24 * hour) => {
   for (const [title, [service, budget]] of Object.entries(services)) {
     it(title, async () => {
-      const counts = await play(service, from)
+      const counts = await play(service, from, until)
       for (const kind of ["subscriptions", "lastIds", "statistics"] as const) {
         assert.isAtMost(counts[kind], budget[kind], kind)
       }
@@ -116,22 +116,48 @@ const keeps = (from: number, services: Record<string, readonly [Service, Budget]
   }
 }
 
-describe("after five minutes", () => {
-  const idle = { subscriptions: 5, lastIds: 10, statistics: eachOf(60) }
-  keeps(5 * minute, {
+/** The second look of a minute comes 124 seconds after the subscribe. */
+describe("after two minutes, at most one question a minute", () => {
+  const [from, minutes] = [125_000, 180]
+  const nothing = { subscriptions: 0, lastIds: 0, statistics: 0 }
+  const idle = { ...nothing, statistics: minutes }
+  const reading = { ...nothing, lastIds: minutes }
+  const trickle = Effect.forever(
+    Effect.flatMap(Random.nextBetween(3000, 60_000), (gap) => Effect.delay(send("a"), gap))
+  )
+  const takesTime = Effect.flatMap(
+    subscribe("shared"),
+    ({ run }) => Effect.forkScoped(run(() => Effect.sleep("20 seconds"), { concurrency: 10, drainTimeout: 0 }))
+  )
+  keeps(from, {
     "an idle Shared pool": [{ replicas: workers("shared"), traffic: send("a") }, idle],
     "an idle Exclusive consumer of an empty topic": [{ replicas: workers("exclusive", 1) }, idle],
+    "a busy Shared consumer": [{ replicas: workers("shared", 1), traffic: every(1000, send("a")) }, idle],
+    "a trickle for a Shared pool": [{ replicas: workers("shared"), traffic: trickle }, idle],
+    "a trickle for an Exclusive consumer": [{ replicas: workers("exclusive", 1), traffic: trickle }, nothing],
+    "a trickle for a Failover pair": [{ replicas: workers("failover", 2), traffic: trickle }, nothing],
+    "a trickle for a Key_Shared consumer, which also asks when its permits may have run out": [
+      { replicas: workers("keyShared", 1), traffic: trickle },
+      { ...nothing, lastIds: 1 }
+    ],
+    "a trickle for a slow handler, whose changing backlog can cost two": [
+      { replicas: [takesTime], traffic: trickle },
+      { ...idle, lastIds: minutes }
+    ],
+    "a trickle for a reader": [{ replicas: [reader], traffic: trickle }, nothing],
+    "one delayed message": [
+      { replicas: workers("keyShared", 1), traffic: sendDelayed(48 * hour) },
+      { subscriptions: 0, lastIds: minutes / 15, statistics: minutes - minutes / 15 + 1 }
+    ],
+    "an idle reader and table view": [{ replicas: [reader, TableView.make({ topic })], traffic: send("a") }, reading]
+  }, from + minutes * minute)
+})
+
+describe("after five minutes", () => {
+  keeps(5 * minute, {
     "an idle Shared consumer that has had a chunked message": [
       { replicas: workers("shared", 1), traffic: sendChunked },
-      { ...idle, statistics: eachOf(10) + eachOf(60) }
-    ],
-    "a busy Shared consumer": [
-      { replicas: workers("shared", 1), traffic: every(1000, send("a")) },
-      { subscriptions: 0, lastIds: eachOf(10), statistics: 0 }
-    ],
-    "a reader and a table view": [
-      { replicas: [reader, TableView.make({ topic })], traffic: send("a") },
-      { subscriptions: 5, lastIds: eachOf(60) + 10, statistics: 0 }
+      { subscriptions: 0, lastIds: 0, statistics: eachOf(10) + eachOf(60) }
     ]
   })
 })

@@ -1,7 +1,8 @@
 /** A consumer that the broker has left on a closed topic. `conformance/closedTopic.broker.test.ts` provokes the same on a real broker. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
-import { Codec, PulsarClient, Reader, Topic } from "../../../../src/index.ts"
+import { TestClock } from "effect/testing"
+import { Codec, type Consumer, PulsarClient, Reader, TableView, Topic } from "../../../../src/index.ts"
 import { CommandType } from "../../../../src/Protocol/frame.ts"
 import * as Uint64 from "../../../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../../../src/testing/TestBroker.ts"
@@ -11,6 +12,16 @@ import { clientOf } from "../../../support/memoryClient.ts"
 
 const pulsar = stage({ serverVersion: "Pulsar Server4.0.8" })
 
+const types = ["exclusive", "failover", "shared", "keyShared"] as const
+
+/** Keeps a receive waiting, as a service does. */
+const receiving = (consumer: Consumer.Consumer<string>) => Effect.forkScoped(consumer.receive)
+
+/** Like `pass`, in longer steps. */
+const passLong = (seconds: number) =>
+  Effect.replicateEffect(Effect.andThen(TestClock.adjust(5000), settle), seconds / 5)
+
+const isVoid = ({ command }: TestBroker.ReceivedCommand) => command.ack?.messageId[0]?.entryId.low === -1
 const isOwn = ({ command }: TestBroker.ReceivedCommand) => command.subscribe?.subscription === "s"
 const isCheck = ({ command }: TestBroker.ReceivedCommand) =>
   command.subscribe?.subscription.startsWith("s-idle-") === true
@@ -26,7 +37,7 @@ const endsAt = (ledgerId: number, entryId: number) =>
   }))
 
 /** The first subscribe succeeds without reaching the topic, and its requests get the answers of a closed one. */
-const leaveFirstBehind = (broker: TestBroker.TestBroker, lastId = endsAt(-1, -1), topic = "t") => {
+const leaveFirstBehind = (broker: TestBroker.TestBroker, lastId = endsAt(-1, -1), topic = "t", messageAckRate = 0) => {
   const isOfTopic = (it: TestBroker.ReceivedCommand) => isOwn(it) && it.command.subscribe!.topic.endsWith(topic)
   const where = ({ command }: TestBroker.ReceivedCommand) => {
     const [first, ...later] = broker.commands.filter(isOfTopic)
@@ -40,7 +51,7 @@ const leaveFirstBehind = (broker: TestBroker.TestBroker, lastId = endsAt(-1, -1)
   }))
   const noBacklog = TestBroker.reply(({ command }) => ({
     type: CommandType.CONSUMER_STATS_RESPONSE,
-    consumerStatsResponse: { requestId: command.consumerStats!.requestId, availablePermits: 1000 }
+    consumerStatsResponse: { requestId: command.consumerStats!.requestId, availablePermits: 1000, messageAckRate }
   }))
   broker.on("SUBSCRIBE", 1, success, { where: isOfTopic })
   broker.on("GET_LAST_MESSAGE_ID", "always", lastId, { where })
@@ -48,7 +59,7 @@ const leaveFirstBehind = (broker: TestBroker.TestBroker, lastId = endsAt(-1, -1)
 }
 
 describe("a consumer on a closed topic", () => {
-  for (const type of ["exclusive", "failover", "shared", "keyShared"] as const) {
+  for (const type of types) {
     it.effect(`${type}: subscribes again with a warning, and gets what was sent meanwhile`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* pulsar
@@ -56,12 +67,45 @@ describe("a consumer on a closed topic", () => {
         leaveFirstBehind(broker)
         const consumer = yield* log.within(consume({ type, initialPosition: "latest" }))
         plain("a")
-        yield* pass(12)
+        yield* pass(72)
         assert.deepStrictEqual(yield* rest(consumer), ["a"])
         assert.lengthOf(log.lines, 1)
         assert.include(log.lines[0], "subscription s was silent: the broker had unloaded or deleted the topic")
       }))
+
+    it.effect(`${type}: subscribes again after six minutes, on an idle topic that forbids temporary subscriptions`, () =>
+      Effect.gen(function*() {
+        const { broker, consume, plain } = yield* pulsar
+        leaveFirstBehind(broker)
+        broker.on("SUBSCRIBE", "always", TestBroker.replyError("AuthorizationError", "no"), { where: isCheck })
+        const received = yield* Effect.flatMap(consume({ type }), receiving)
+        yield* passLong(370)
+        plain("a")
+        assert.strictEqual((yield* Fiber.join(received)).value, "a")
+      }))
   }
+
+  it.effect("doesn't trust a rate that the broker has computed while the topic was closing", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* pulsar
+      leaveFirstBehind(broker, endsAt(-1, -1), "t", 0.5)
+      const received = yield* Effect.flatMap(consume(), receiving)
+      plain("a")
+      yield* pass(132)
+      assert.strictEqual((yield* Fiber.join(received)).value, "a")
+    }))
+
+  it.effect("is found within seconds on Shared before Pulsar 4, which gets no void acknowledgement", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage({ serverVersion: "Pulsar Server3.0.7" })
+      leaveFirstBehind(broker)
+      const received = yield* Effect.flatMap(consume({ type: "shared" }), receiving)
+      plain("a")
+      yield* pass(12)
+      assert.strictEqual((yield* Fiber.join(received)).value, "a")
+      yield* passLong(130)
+      assert.isEmpty(broker.commands.filter(isVoid))
+    }))
 
   it.effect("gets a message that is sent much later, before the subscribe is four times as old", () =>
     Effect.gen(function*() {
@@ -69,10 +113,10 @@ describe("a consumer on a closed topic", () => {
       broker.createTopic("t")
       leaveFirstBehind(broker)
       const consumer = yield* consume()
-      yield* pass(130)
+      yield* passLong(130)
       assert.lengthOf(broker.commands.filter(isOwn), 1)
       plain("a")
-      yield* pass(390)
+      yield* passLong(390)
       assert.deepStrictEqual(yield* rest(consumer), ["a"])
     }))
 
@@ -82,7 +126,7 @@ describe("a consumer on a closed topic", () => {
       leaveFirstBehind(broker, TestBroker.replyError("MetadataError", "No such ledger exists"))
       const consumer = yield* consume()
       plain("a")
-      yield* pass(12)
+      yield* pass(72)
       assert.deepStrictEqual(yield* rest(consumer), ["a"])
     }))
 
@@ -93,7 +137,7 @@ describe("a consumer on a closed topic", () => {
       leaveFirstBehind(broker, endsAt(Number(plain("a").ledgerId), 0))
       const consumer = yield* log.within(consume())
       plain("b")
-      yield* pass(12)
+      yield* pass(72)
       assert.deepStrictEqual(yield* rest(consumer), ["a", "b"])
       assert.lengthOf(log.lines, 1)
     }))
@@ -114,7 +158,7 @@ describe("a consumer on a closed topic", () => {
         )
         broker.publishRaw(closed, {}, "c")
         const reading = yield* Effect.forkChild(Stream.runCollect(reader.messagesToEnd))
-        yield* pass(12)
+        yield* pass(72)
         assert.deepStrictEqual(valuesOf(yield* Fiber.join(reading)), ["a", "b", "c"])
       }))
   }
@@ -130,7 +174,7 @@ describe("a consumer on a closed topic", () => {
         leaveFirstBehind(broker)
         broker.on("SUBSCRIBE", "always", answer, { where: isCheck })
         const consumer = yield* consume()
-        yield* pass(12)
+        yield* pass(72)
         assert.lengthOf(commandsOf(broker, "LOOKUP"), 2)
         plain("a")
         assert.deepStrictEqual(yield* rest(consumer), ["a"])
@@ -139,30 +183,105 @@ describe("a consumer on a closed topic", () => {
 })
 
 describe("a consumer on an open topic", () => {
+  for (const type of types) {
+    it.effect.each([0, 25, 58])(
+      `${type}: opens no subscription, if it subscribes in second %i of the broker's period`,
+      (second) =>
+        Effect.gen(function*() {
+          const { broker, consume } = yield* Effect.andThen(TestClock.adjust(1000 * second), pulsar)
+          yield* Effect.andThen(Effect.flatMap(consume({ type }), receiving), passLong(400))
+          assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), 1)
+          assert.lengthOf(broker.commands.filter(isVoid), 2)
+        })
+    )
+  }
+
+  it.effect("can still seek on a terminated topic, if it has not begun to receive", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage({
+        serverVersion: "Pulsar Server4.0.8",
+        quirks: { announcesEndOnce: true }
+      })
+      plain("a")
+      broker.terminate("t")
+      yield* Effect.scoped(Effect.andThen(consume({ initialPosition: "latest" }), pass(1)))
+      const consumer = yield* consume({ initialPosition: "latest" })
+      yield* passLong(130)
+      yield* consumer.seek("earliest")
+      assert.deepStrictEqual(yield* rest(consumer), ["a"])
+    }))
+})
+
+describe("a consumer on an open topic whose broker shows no rate", () => {
+  const pulsar = Effect.tap(
+    stage({ serverVersion: "Pulsar Server4.0.8" }),
+    ({ broker }) => Effect.sync(() => broker.on("ACK", "always", TestBroker.drop, { where: isVoid }))
+  )
+  const withoutRate = TestBroker.reply(({ command }) => ({
+    type: CommandType.CONSUMER_STATS_RESPONSE,
+    consumerStatsResponse: { requestId: command.consumerStats!.requestId, availablePermits: 1000 }
+  }))
+  const refusal = TestBroker.replyError("AuthorizationError", "no")
+
+  it.effect.each([["names none", withoutRate], ["refuses the question", refusal]] as const)(
+    "subscribes again once and without a warning if the broker %s, and so do a reader and a view",
+    ([, answer]) =>
+      Effect.gen(function*() {
+        const { broker, consume, plain } = yield* pulsar
+        const log = logs()
+        const topic = Topic.make("t", { codec: Codec.withoutSchema(Codec.string) })
+        yield* log.within(Effect.gen(function*() {
+          yield* Effect.forkScoped((yield* consume()).run(() => Effect.void))
+          const reader = yield* Reader.make({ topic, subscription: "r", start: "earliest" })
+          yield* Effect.forkScoped(Stream.runDrain(reader.messages))
+          yield* TableView.make({ topic })
+        })).pipe(Effect.provideService(PulsarClient.PulsarClient, yield* clientOf([broker])))
+        broker.on("CONSUMER_STATS", "always", answer)
+        plain("a", { partitionKey: "k" })
+        yield* passLong(800)
+        assert.lengthOf(broker.commands.filter(isOwn), 2)
+        assert.lengthOf(broker.commands.filter(({ command }) => command.subscribe?.subscription === "r"), 2)
+        assert.deepStrictEqual(log.lines, [])
+      })
+  )
+
+  for (const type of types) {
+    it.effect(`${type}: doesn't subscribe again while it holds a message`, () =>
+      Effect.gen(function*() {
+        const { broker, consume, plain } = yield* pulsar
+        broker.on("CONSUMER_STATS", "always", refusal)
+        const consumer = yield* consume({ type })
+        plain("a")
+        const message = yield* Effect.andThen(pass(2), consumer.receive)
+        yield* passLong(500)
+        assert.lengthOf(broker.commands.filter(isOwn), 1)
+        yield* Effect.andThen(consumer.ack(message), pass(62))
+        assert.lengthOf(broker.commands.filter(isOwn), 2)
+        assert.isEmpty(yield* rest(consumer))
+      }))
+  }
+
+  it.effect("keeps a non-durable Shared subscription that has a delayed message", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* pulsar
+      const received = yield* Effect.flatMap(consume({ type: "shared", durable: false }), receiving)
+      plain("delayed", { deliverAtTime: 500_000 })
+      yield* passLong(505)
+      assert.lengthOf(broker.commands.filter(isOwn), 1)
+      assert.strictEqual((yield* Fiber.join(received)).value, "delayed")
+    }))
+
   it.effect("checks ever more rarely, and stops once the topic has grown", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* pulsar
-      yield* consume()
-      yield* pass(120)
+      yield* Effect.flatMap(consume(), receiving)
+      yield* passLong(300)
       assert.lengthOf(broker.commands.filter(isCheck), 2)
       plain("a")
-      yield* pass(400)
+      yield* passLong(900)
       assert.lengthOf(broker.commands.filter(isCheck), 2)
       assert.lengthOf(broker.commands.filter(isOwn), 1)
       assert.deepStrictEqual(Object.keys(broker.stats("t").subscriptions), ["s"])
-    }))
-
-  it.effect("asks twice for the last id and opens no subscription, if it is busy", () =>
-    Effect.gen(function*() {
-      const { broker, consume, plain } = yield* pulsar
-      yield* consume()
-      const atStart = commandsOf(broker, "GET_LAST_MESSAGE_ID").length
-      for (let second = 0; second < 140; second++) {
-        plain("a")
-        yield* Effect.andThen(settle, pass(1))
-      }
-      assert.lengthOf(commandsOf(broker, "GET_LAST_MESSAGE_ID"), atStart + 2)
-      assert.isEmpty(broker.commands.filter(isCheck))
     }))
 
   it.effect("stays when a message is stored between the two answers", () =>
@@ -170,7 +289,7 @@ describe("a consumer on an open topic", () => {
       const { broker, consume, plain } = yield* pulsar
       const consumer = yield* consume()
       broker.on("SUBSCRIBE", 1, TestBroker.delay("2 seconds"), { where: isCheck })
-      yield* pass(9)
+      yield* pass(69)
       assert.lengthOf(broker.commands.filter(isCheck), 1)
       plain("a")
       yield* pass(30)
@@ -181,7 +300,7 @@ describe("a consumer on an open topic", () => {
   it.effect("checks under one name on Pulsar 2, which keeps each refused subscription", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage({ serverVersion: "Pulsar Server2.10.5" })
-      yield* Effect.replicateEffect(consume({ type: "failover" }), 2)
+      yield* Effect.replicateEffect(consume({ type: "shared" }), 2)
       yield* pass(40)
       const names = broker.commands.filter(isCheck).map(({ command }) => command.subscribe!.subscription)
       assert.deepStrictEqual(names, Array(4).fill(names[0]))
@@ -192,18 +311,18 @@ describe("a consumer on an open topic", () => {
       Effect.gen(function*() {
         const { broker, consume } = yield* pulsar
         broker.on("SUBSCRIBE", "always", TestBroker.replyError(refusal, "no"), { where: isCheck })
-        yield* Effect.andThen(consume(), pass(40))
+        yield* Effect.andThen(consume(), passLong(300))
         assert.lengthOf(broker.commands.filter(isCheck), 1)
       }))
   }
 
-  it.effect("checks soon again after a reconnect", () =>
+  it.effect("checks anew after a reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* pulsar
-      yield* Effect.andThen(consume(), pass(40))
+      yield* Effect.andThen(consume(), passLong(300))
       const before = broker.commands.filter(isCheck).length
       broker.dropConnections()
-      yield* pass(15)
+      yield* pass(75)
       assert.isAbove(broker.commands.filter(isCheck).length, before)
     }))
 
@@ -223,7 +342,7 @@ describe("a consumer on an open topic", () => {
         const log = logs()
         broker.on("SUBSCRIBE", "always", answer, { where: isCheck })
         yield* log.within(consume())
-        yield* pass(100)
+        yield* passLong(330)
         assert.lengthOf(broker.commands.filter(isCheck), 2)
         assert.lengthOf(broker.commands.filter(isOwn), 1)
         assert.deepStrictEqual(log.lines, [])

@@ -48,7 +48,7 @@ it.effect.each<readonly [string, boolean, Partial<Consumer.Options<string>>]>([
       yield* pass(70)
       broker.on("FLOW", 1, TestBroker.drop)
       for (const value of ["a", "b"]) broker.publishRaw(topicName, {}, value)
-      yield* pass(30)
+      yield* pass(130)
       assert.strictEqual(values.at(-1), recovers ? "b" : "a")
       broker.unload(topicName)
       yield* pass(5)

@@ -10,6 +10,7 @@ import * as Effect from "effect/Effect"
 import { isChunk } from "../../../../Chunking/reducer.ts"
 import * as BrokerVersion from "../../../../Client/brokerVersion.ts"
 import type { Answer } from "../../../../Client/inquiry/answer.ts"
+import type { Last } from "../../../../Client/inquiry/consumerQuestions.ts"
 import { comparePositions, type EntryId, isEntry } from "../../../../MessageId.ts"
 import { isBefore } from "../../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js"
@@ -51,6 +52,10 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   private resumed: { readonly beginning: Beginning; readonly overdue: Overdue | undefined } | undefined
   /** Whether `want` was called since the last look. */
   private isWanted = false
+  /** The mark-delete position at the latest look of this subscribe. */
+  private mark: EntryId | undefined
+  /** When the consumer's first silence beside a backlog began. */
+  private starvedAt = -Infinity
   private arrivalsAtLook = 0
   private takenAtLook = 0
   private eagerUntil = -Infinity
@@ -58,6 +63,28 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   private rescuedAt = -Infinity
   /** How long the longest standstill has lasted that the mark-delete position has ended. */
   private longestMillis = 0
+
+  onSubscribed(): void {
+    this.mark = undefined
+    this.wantAnew()
+  }
+
+  onIdleBacklog(isUnusual: boolean): void {
+    if (!isUnusual || !this.isCalm) return this.want()
+    this.starvedAt = this.deps.timers.now
+    this.wantAnew()
+  }
+
+  /** A calm look may be a minute away. */
+  onFirstChunk(): void {
+    this.deps.watch.lookIn(this, Limits.lookMillis)
+  }
+
+  /** Plans a look at the present pace, even if a later one is planned. */
+  private wantAnew(): void {
+    this.isWanted = false
+    this.want()
+  }
 
   want(): void {
     if (!this.isWanted) this.deps.watch.lookIn(this, this.pace.look)
@@ -127,8 +154,21 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
     return this.deps.timers.now < this.eagerUntil || this.standstill?.rescue.isRunning === true
   }
 
+  /** Whether nothing suggests chunks, so that a look each minute will do. */
+  private get isCalm(): boolean {
+    const { deps: { shared, subscription, timers, watch }, standstill } = this
+    if (shared === undefined || watch.expectsChunks || standstill?.knowsOfChunks === true || this.isEager) return false
+    // A consumer that finds a backlog may replace a killed one.
+    const { lastAtStart: last, markAtStart, subscribedAt } = subscription
+    const mark = this.mark ?? markAtStart
+    const mayBeHeir = mark !== undefined && last !== undefined && isEntry(last) && isBefore(mark, last)
+    const waryAt = Math.max(this.starvedAt, mayBeHeir ? subscribedAt : -Infinity)
+    return timers.now - waryAt >= Limits.waryMillis || standstill?.reading.first !== undefined
+  }
+
   private get pace(): Verdicts.Pace {
     return Verdicts.judgePace({
+      untilMinute: this.isCalm ? this.deps.watch.untilMinute : undefined,
       isEager: this.isEager,
       isBetweenRescues: this.message.overdue?.hasHadGrace === true &&
         this.deps.timers.now - this.rescuedAt < Limits.betweenRescues.forMillis,
@@ -147,18 +187,39 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
     if (isNeedless) return Effect.undefined
     // A consumer that may rescue or unload keeps watching for the others.
     const staysOn = shared !== undefined &&
-      (stallCure !== undefined || (watch.rescues && watch.hasSeenChunk))
+      (stallCure !== undefined || (watch.rescues && (watch.hasSeenChunk || (this.isCalm && !watch.isQuiet))))
     return Effect.map(
       Effect.orElseSucceed(this.examine(sight), (): Next => "lookAgain"),
       (next) => next === "lookAgain" || staysOn || this.isEager ? this.pace.look : undefined
     )
   }
 
-  private examine({ connection, isStillEmpty, last: positions }: Sight): Answer<Next> {
+  /** Asks for the positions, unless a cheaper question or none will do. */
+  private locate({ calmLast, isMinute, last, view }: Sight, isCalm: boolean): Answer<Last | Next> {
     return Effect.gen({ self: this }, function*() {
-      const { buffer, consumer, position, position: { epoch }, shared, subscription, timers, watch } = this.deps
-      if (this.standstill === undefined && this.received.isEmpty && (yield* isStillEmpty)) return "rest"
-      const { last, mark } = yield* positions
+      const { deps: { watch }, settings: { positionKind }, standstill } = this
+      if (!isCalm) {
+        const isLikelyEmpty = standstill === undefined && this.received.isEmpty && watch.isLongEmpty
+        const isEmpty = isLikelyEmpty && positionKind === "durable" &&
+          (yield* Effect.orElseSucceed(view, () => undefined))?.backlog === 0
+        return isEmpty && watch.isLongEmpty ? "rest" : yield* last
+      }
+      if (watch.isQuiet && watch.arrivals === this.arrivalsAtLook && standstill === undefined) return "rest"
+      const positions = isMinute ? yield* calmLast : "unchanged"
+      if (positions !== "empty") return positions === "unchanged" ? "lookAgain" : positions
+      this.arrivalsAtLook = watch.arrivals
+      this.onProgress()
+      return "rest"
+    })
+  }
+
+  private examine(sight: Sight): Answer<Next> {
+    return Effect.gen({ self: this }, function*() {
+      const { deps: { buffer, consumer, position, position: { epoch }, shared, timers, watch }, isCalm } = this
+      const { connection } = sight
+      const positions = yield* this.locate(sight, isCalm)
+      if (typeof positions === "string") return positions
+      const { last, mark } = positions
       if (mark === undefined) return "rest"
       if (!position.isCurrent(epoch)) return "lookAgain"
       const isReceiving = watch.arrivals !== this.arrivalsAtLook
@@ -181,7 +242,9 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
       }
       const isStarved = shared !== undefined && this.search.isStarved(standstill)
       if (timers.now - standstill.since < this.pace.patience || !(standstill.mayRead || isStarved)) return "lookAgain"
-      const view = yield* subscription.view(connection)
+      const hasNothingToRead = standstill.reading.first !== undefined || this.leavesUnread(standstill)
+      if (isCalm && isReceiving && !isStarved && hasNothingToRead) return "lookAgain"
+      const view = yield* sight.view
       const isBusy = view.permits <= 0
       const scene: Scene = {
         connection,
@@ -215,6 +278,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   }
 
   private onMark(mark: EntryId): void {
+    this.mark = mark
     this.received.onMark(mark)
     this.unsettled.onMark(mark)
     this.early.onMark(mark)
@@ -222,8 +286,11 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
     standstill?.rescue.onMark(mark)
     // A reading goes on even if a peer has settled the message, because a handler may be streaming it.
     if (standstill === undefined || standstill.rescue.arriving !== undefined) return
-    if (comparePositions(standstill.mark, mark) === 0) return
-    this.longestMillis = Math.max(this.longestMillis, standstill.seenMillis)
+    if (comparePositions(standstill.mark, mark) !== 0) this.onProgress()
+  }
+
+  private onProgress(): void {
+    this.longestMillis = Math.max(this.longestMillis, this.standstill?.seenMillis ?? 0)
     this.endStandstill()
   }
 

@@ -32,6 +32,11 @@ export class Search extends SessionComponent<CheckDeps & { readonly received: Re
   private hasFlowed = false
   private freshArrivals = 0
   private silentAt = -Infinity
+  /** How long the consumer had starved at the latest look, and at most before a new entry came by itself. */
+  private starvedMillis = 0
+  private longestMillis = 0
+  /** Whether the pauses were reset although an earlier gap had ended by itself. */
+  private hasAlarmed = false
 
   get isUnderWay(): boolean {
     return this.goal !== undefined
@@ -41,6 +46,7 @@ export class Search extends SessionComponent<CheckDeps & { readonly received: Re
     const { deps: { timers, watch: { furthest } }, newest } = this
     if (newest === undefined || (furthest !== undefined && furthest !== newest.entry)) {
       this.newest = { entry: furthest, at: timers.now }
+      this.longestMillis = Math.max(this.longestMillis, this.starvedMillis)
     }
   }
 
@@ -52,8 +58,13 @@ export class Search extends SessionComponent<CheckDeps & { readonly received: Re
     this.hasFlowed ||= freshArrivals !== this.freshArrivals || (isSilent && now - this.silentAt >= Limits.steadyMillis)
     this.freshArrivals = freshArrivals
     if (isSilent) this.silentAt = now
+    this.starvedMillis = this.starvedFor(scene.standstill)
+    // After a false alarm where no chunk is known, only a gap that is twice as long as all earlier ones is a sign of a stall.
+    const expectsChunks = scene.standstill.knowsOfChunks || this.deps.watch.expectsChunks
+    if (!expectsChunks && this.hasAlarmed && this.starvedMillis < 2 * this.longestMillis) return
     if (!this.hasFlowed || scene.isFull || !hasStopped(backlog, this.explained)) return
     this.hasFlowed = false
+    this.hasAlarmed ||= this.longestMillis > 0
     pauses.reset()
   }
 
@@ -61,8 +72,12 @@ export class Search extends SessionComponent<CheckDeps & { readonly received: Re
     return this.plain?.moves === this.deps.position.moves ? this.plain.until : undefined
   }
 
-  isStarved({ since }: Standstill): boolean {
-    return this.deps.timers.now - Math.max(since, this.newest!.at) >= Limits.stalledMillis
+  isStarved(standstill: Standstill): boolean {
+    return this.starvedFor(standstill) >= Limits.stalledMillis
+  }
+
+  private starvedFor({ since }: Standstill): number {
+    return this.deps.timers.now - Math.max(since, this.newest!.at)
   }
 
   backlogOf({ last, standstill, view }: Scene): Backlog {

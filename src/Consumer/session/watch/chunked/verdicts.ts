@@ -72,6 +72,8 @@ export const isStuck = ({ hasExpired, hasPermits, isOverdue, isRedelivered, isSt
 
 /** What makes a standstill urgent. `isEager` holds during a rescue, and for a while after a remedy. */
 export interface Urgency {
+  /** The time to the watch's next minute, if nothing suggests chunks. */
+  readonly untilMinute?: number | undefined
   readonly isEager: boolean
   /** Whether a rescue has just begun or ended, and the next message may share its grace. */
   readonly isBetweenRescues: boolean
@@ -88,7 +90,7 @@ export interface Pace {
 }
 
 export const judgePace = (urgency: Urgency): Pace => {
-  const { hasPermits, isBetweenRescues, isEager, knowsOfChunks, rescueAfter = Infinity } = urgency
+  const { hasPermits, isBetweenRescues, isEager, knowsOfChunks, rescueAfter = Infinity, untilMinute } = urgency
   if (isBetweenRescues) {
     return { look: Limits.betweenRescues.lookMillis, patience: Limits.betweenRescues.patienceMillis }
   }
@@ -96,7 +98,10 @@ export const judgePace = (urgency: Urgency): Pace => {
   const usual = knowsOfChunks || hasPermits ? Limits.stalledMillis : Limits.busyStalledMillis
   // A rescue on time needs the search for a holder to begin before it, though not before the second look.
   const latest = Math.max(Limits.holder.showAfterMillis, rescueAfter - Limits.holder.graceMillis - Limits.lookMillis)
-  return { look: Limits.lookMillis, patience: Math.min(usual, latest) }
+  const patience = Math.min(usual, latest)
+  return untilMinute === undefined
+    ? { look: Limits.lookMillis, patience }
+    : { look: untilMinute, patience: Math.min(patience, Limits.calmStalledMillis) }
 }
 
 /** What is known of this consumer during a standstill. */
