@@ -49,6 +49,7 @@ const day = 86_400_000
 const services: ReadonlyArray<Service> = [
   { title: "idle, 200 partitions", partitions: 200 },
   { title: "busy, 2 partitions", partitions: 2, send: toBoth(), everyMillis: 250 },
+  { title: "a trickle, 2 partitions", partitions: 2, send: toBoth(), everyMillis: 8000 },
   { title: "one delayed message on each of 2 partitions", partitions: 2, send: toBoth(day) },
   { title: "all messages delayed, 2 partitions", partitions: 2, send: toBoth(day), everyMillis: 2000 },
   { title: "one slow message", partitions: 1, send: (producer) => producer.send("slow") },

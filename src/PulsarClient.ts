@@ -153,7 +153,8 @@ export interface Options {
   /**
    * Whether idle consumers keep asking the broker why nothing arrives. Default true.
    *
-   * `false` spares a broker with many idle partitions. No consumer, reader or view then checks for a closed topic. An idle durable
+   * A healthy consumer asks once a minute for each partition, and `false` spares a broker with many idle ones that question.
+   * No consumer, reader or view then checks for a closed topic. An idle durable
    * consumer asks nothing after the first minute of a subscribe, unless it has had a chunk on that partition, or has
    * `chunks.unloadOnStall`. The checks for a consumer's own unacknowledged messages stay, and so does a
    * Shared consumer's search for chunks in a backlog, such as one of delayed messages.

@@ -149,6 +149,7 @@ export interface ChunkOptions {
    *   that message is acknowledged.
    * - The other consumers have received no chunk yet, and the subscription has delayed, slow or failing messages. They
    *   then search for chunks less often.
+   * - The other consumers have received no chunk yet, and have no `chunks` option. They then notice the stall up to a minute later.
    * - Several messages are withheld, and one of them was finished later than the oldest. That one can take the whole time again.
    * - A live consumer holds a message between the withheld ones. The next one then takes half a minute more. So does each,
    *   if the topic's limits allow fewer than three temporary subscriptions.

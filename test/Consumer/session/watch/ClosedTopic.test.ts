@@ -4,6 +4,7 @@ import { Effect, Fiber, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import { Codec, type Consumer, PulsarClient, Reader, TableView, Topic } from "../../../../src/index.ts"
 import { CommandType } from "../../../../src/Protocol/frame.ts"
+import { pulsar as api } from "../../../../src/Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../../../src/testing/TestBroker.ts"
 import { commandsOf, pass, rest, settle, stage, valuesOf } from "../../../support/consuming.ts"
@@ -195,6 +196,24 @@ describe("a consumer on an open topic", () => {
         })
     )
   }
+
+  it.effect("sends no void acknowledgement on Shared through a proxy, which hides the broker's version", () =>
+    Effect.gen(function*() {
+      const { broker, consume } = yield* pulsar
+      const throughProxy = TestBroker.reply(({ command }) => ({
+        type: CommandType.LOOKUP_RESPONSE,
+        lookupTopicResponse: {
+          requestId: command.lookupTopic!.requestId,
+          response: api.proto.CommandLookupTopicResponse.LookupType.Connect,
+          brokerServiceUrl: "pulsar://behind.invalid:6650",
+          proxyThroughServiceUrl: true
+        }
+      }))
+      broker.on("LOOKUP", "always", throughProxy)
+      yield* Effect.andThen(Effect.flatMap(consume({ type: "shared" }), receiving), passLong(40))
+      assert.isEmpty(broker.commands.filter(isVoid))
+      assert.isNotEmpty(broker.commands.filter(isCheck))
+    }))
 
   it.effect("can still seek on a terminated topic, if it has not begun to receive", () =>
     Effect.gen(function*() {
