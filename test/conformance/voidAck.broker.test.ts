@@ -6,6 +6,7 @@ import * as NodeSocket from "@effect/platform-node/NodeSocket"
 import { afterAll, assert, beforeAll, describe } from "@effect/vitest"
 import { Effect } from "effect"
 import { inject } from "vitest"
+import * as BrokerVersion from "../../src/Client/brokerVersion.ts"
 import { MessageId, Producer, type Topic, Transaction } from "../../src/index.ts"
 import { entryToProto } from "../../src/MessageId.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
@@ -66,7 +67,8 @@ describe.skipIf("missing" in inject("broker") || isSkipped)("an acknowledgement 
     yield* Effect.promise(() => ask.createTopic(topic))
     const client = yield* Raw.make(yield* NodeSocket.makeNet({ host: "127.0.0.1", port: running.port }))
     yield* client.send(Raw.connect())
-    yield* client.find("CONNECTED")
+    const { serverVersion } = (yield* client.find("CONNECTED")).command.connected!
+    const isCounted = BrokerVersion.countsVoidAcks(serverVersion)
     let requestId = 0
     const attach = Effect.suspend(() =>
       Effect.andThen(client.send(Raw.subscribe(topic, "s", 1, ++requestId, fields)), client.find("SUCCESS"))
@@ -81,13 +83,13 @@ describe.skipIf("missing" in inject("broker") || isSkipped)("an acknowledgement 
       const ofConsumers = consumers.map((it) => [it.unackedMessages, it.availablePermits])
       return { individuallyDeletedMessages, markDeletePosition, msgBacklog, ofConsumers, readPosition, unackedMessages }
     })
-    /** Acknowledges until the statistics show a rate. */
+    /** Acknowledges until the statistics show a rate, on a broker that counts it. */
     const acknowledgeVoid = Effect.gen(function*() {
       const { command } = yield* ack(entryToProto(MessageId.earliest, -1))
       assert.isFalse(Object.hasOwn(command.ackResponse!, "error"), command.ackResponse!.message)
       yield* client.send({ type: CommandType.CONSUMER_STATS, consumerStats: { consumerId: 1, requestId: ++requestId } })
       return (yield* client.find("CONSUMER_STATS_RESPONSE")).command.consumerStatsResponse!.messageAckRate
-    }).pipe(Effect.delay(100), Effect.repeat({ until: (rate) => rate > 0 }), Effect.timeout("30 seconds"))
+    }).pipe(Effect.delay(100), Effect.repeat({ until: (rate) => rate > 0 || !isCounted }), Effect.timeout("30 seconds"))
     const changesNothing = Effect.gen(function*() {
       const before = yield* state
       assert.deepStrictEqual(yield* Effect.andThen(acknowledgeVoid, state), before)

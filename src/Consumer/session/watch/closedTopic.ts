@@ -7,7 +7,8 @@
  * that the topic is open. One reading doesn't, because the broker may have computed it while the topic was closing.
  *
  * A rate that stays the same proves nothing, because `statsUpdateFrequencyInSecs` may be longer. Then `endComparison.ts` begins, which needs a new
- * message on the topic. After six minutes without any proof, the consumer subscribes again on suspicion.
+ * message on the topic. After six minutes without any proof, the consumer subscribes again on suspicion, if its broker is known to count void
+ * acknowledgements.
  */
 import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
@@ -18,6 +19,8 @@ import { closingMillis, EndComparison } from "./endComparison.ts"
 
 /** After so many readings without a proof, the consumer subscribes again. That allows for a period of five minutes. */
 const maxReadings = 6
+/** A consumer that may not subscribe again gives up after so many. */
+const leastReadings = 2
 /**
  * Each void acknowledgement halves the time to the next reading, while that is longer than this. So one falls into the broker's latest
  * period: at first if that lasts a minute, and later even if it lasts only a second.
@@ -108,9 +111,9 @@ export class ClosedTopic extends SessionComponent<Deps> implements Check {
       if (before !== undefined && trial.rate !== before) return this.onOpen()
       if (++trial.readings === 1 && rate) return void (this.maySuspect = true)
       this.compareEnds()
-      if (trial.readings < maxReadings) return
-      if (this.maySuspect) yield* this.suspect(trial, sight)
-      else this.trial = undefined
+      const maySuspect = this.maySuspect && BrokerVersion.countsVoidAcks(sight.connection.serverVersion)
+      if (maySuspect && trial.readings >= maxReadings) yield* this.suspect(trial, sight)
+      else if (!maySuspect && trial.readings >= leastReadings) this.trial = undefined
     })
   }
 

@@ -91,7 +91,7 @@ const play = async ({ idleChecks, replicas, traffic = Effect.void }: Service, fr
     yield* Effect.sleep(until - from)
     return { subscriptions: subscriptions(), lastIds: lastIds(), statistics: statistics() }
   })
-  const broker = TestBroker.make({ transport: "memory", serverVersion: "Pulsar Server4.2.4" })
+  const broker = TestBroker.make({ transport: "memory", serverVersion: "Pulsar Server4.0.8" })
   const program = Effect.scoped(Effect.provideServiceEffect(day, TestBroker.TestBroker, broker))
   const exit = await runToEnd(program.pipe(Effect.provide(Logger.layer([])), Random.withSeed("day")), 25 * 60)
   assert.isDefined(exit, "the day never ends")

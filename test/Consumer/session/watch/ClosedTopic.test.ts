@@ -280,6 +280,15 @@ describe("a consumer on an open topic whose broker shows no rate", () => {
       }))
   }
 
+  it.effect("stays on Pulsar 4.2, which counts no void acknowledgement", () =>
+    Effect.gen(function*() {
+      const { broker, consume } = yield* stage({ serverVersion: "Pulsar Server4.2.4" })
+      broker.on("CONSUMER_STATS", "always", withoutRate)
+      yield* Effect.andThen(Effect.flatMap(consume(), receiving), passLong(400))
+      assert.lengthOf(broker.commands.filter(isOwn), 1)
+      assert.lengthOf(broker.commands.filter(isCheck), 2)
+    }))
+
   it.effect("keeps a non-durable Shared subscription that has a delayed message", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* pulsar
