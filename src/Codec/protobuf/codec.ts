@@ -18,6 +18,7 @@ import { type Checked, type FormatOptions } from "../options.ts"
 import { formatJson, isObject } from "../plainData.ts"
 import { javaProperties, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { avroDefinitionOf } from "./avroDefinition.ts"
+import { messageCheckOf } from "./bufbuildValues.ts"
 import { declarationsOf, decodeFiles, encodeFiles, fieldTypes, type FileDescriptor, labels } from "./descriptors.ts"
 import { spendOnMessage } from "./measure.ts"
 import { nativeDefinitionOf, shapeOf } from "./nativeSchema.ts"
@@ -28,6 +29,9 @@ import type { Shape } from "./wire.ts"
 /**
  * A generated message schema of @bufbuild/protobuf, such as `OrderSchema`, or a `Type` of protobufjs. After `protobufjs.parse` of a proto2
  * file, call `root.resolveAll()`. Otherwise the schema describes a `required` field as optional, and a group as a message.
+ *
+ * With protobufjs, a `bytes` field takes a `Uint8Array`, a list of bytes or exact base64. A word such as `text` is exact base64 too, so
+ * send text as `Buffer.from(text)`.
  *
  * @category models
  */
@@ -60,10 +64,11 @@ const importBufbuild = async (): Promise<Effect.Effect<void, InvalidConfigError>
 }
 
 const bufbuildSerializer = (type: Bufbuild.DescMessage): Serializer => ({
-  write: (value) =>
-    bufbuild!.isMessage(value, type)
-      ? bufbuild!.toBinary(type, value)
-      : mismatch(`expected a message that create() made of ${type.typeName}`),
+  write: (value) => {
+    if (!bufbuild!.isMessage(value, type)) mismatch(`expected a message that create() made of ${type.typeName}`)
+    messageCheckOf(type)(value)
+    return bufbuild!.toBinary(type, value)
+  },
   read: (bytes) => bufbuild!.fromBinary(type, bytes)
 })
 

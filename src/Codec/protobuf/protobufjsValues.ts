@@ -1,11 +1,13 @@
 /**
  * Checks a value for a protobufjs type, where the library's `verify` lets wrong values pass: it ignores unknown keys, and
- * its encoder cuts a number to its field's bits.
+ * its encoder cuts a number to its field's bits, and makes bytes of anything that has a length.
  */
+import { isUint8Array } from "node:util/types"
 import type { Field, Type } from "protobufjs"
 import protobuf from "protobufjs/minimal.js"
 import type { Doubts } from "../doubts.ts"
 import { memoize } from "../effectSchema/members.ts"
+import { bytesOfBase64 } from "../json/javaForms.ts"
 import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { hasFields, isObject, type PlainObject, setOwn } from "../plainData.ts"
 import { overflowsFloat } from "../primitives.ts"
@@ -18,6 +20,25 @@ const checkRange = (type: string, value: number | bigint): void => {
   if (value < least || value > most) mismatch(`${value} is out of the range of ${type}`)
 }
 
+const isByte = (item: unknown): boolean => typeof item === "number" && (item & 255) === item
+
+const checkedBytes = (value: unknown): unknown => {
+  // Unlike `every`, `findIndex` visits the holes of a list.
+  if (isUint8Array(value) || (Array.isArray(value) && value.findIndex((item) => !isByte(item)) < 0)) return value
+  return (typeof value === "string" ? bytesOfBase64(value) : undefined) ??
+    mismatch("expected a Uint8Array, a list of bytes or exact base64; send a text as Buffer.from(text)")
+}
+
+const isHalf = (half: unknown): half is number =>
+  typeof half === "number" && (half === (half | 0) || half === half >>> 0)
+
+/** Two halves without `unsigned` are only bits, which the field's type gives their meaning. */
+const checkLong = (type: string, { high, low, unsigned }: PlainObject): void => {
+  if (!isHalf(low) || !isHalf(high)) return mismatch("expected a whole number or a Long")
+  if (typeof unsigned !== "boolean" || (high | 0) >= 0) return
+  checkRange(type, (BigInt(unsigned ? high >>> 0 : high | 0) << 32n) + BigInt(low >>> 0))
+}
+
 const checkedItem = (field: Field, value: unknown, doubts: Doubts, depth: number): unknown => {
   const { resolvedType, type } = field
   if (resolvedType !== null) {
@@ -25,6 +46,8 @@ const checkedItem = (field: Field, value: unknown, doubts: Doubts, depth: number
   }
   // protobufjs writes a lone surrogate in a short text as invalid UTF-8.
   if (type === "string" && typeof value === "string") return value.toWellFormed()
+  if (type === "bytes") return checkedBytes(value)
+  if (type.endsWith("64") && isObject(value)) checkLong(type, value)
   if (type === "float" && overflowsFloat(value as number)) {
     mismatch(`${value} is out of the range of float`)
   }
@@ -87,6 +110,13 @@ const isZero = (value: unknown): boolean =>
 /** Only own fields count as present, because a decoded message inherits the defaults of its absent ones. */
 const keyCheckOf = memoize((type: Type) => unknownKeyCheckOf(type.name, Object.keys(type.fields)))
 
+/** Whether a class gives its instances a getter of this name. The defaults that a decoded message inherits are plain values. */
+const hasGetter = (prototype: object | null, name: string): boolean =>
+  prototype !== null && prototype !== Object.prototype &&
+  (Object.hasOwn(prototype, name)
+    ? Object.getOwnPropertyDescriptor(prototype, name)!.get !== undefined
+    : hasGetter(Object.getPrototypeOf(prototype), name))
+
 /** A copy of the value that the library encodes without loss. */
 export const checkedMessage = (type: Type, value: unknown, doubts: Doubts, depth = 0): PlainObject => {
   if (depth > maxDepth) tooDeep()
@@ -111,9 +141,11 @@ export const checkedMessage = (type: Type, value: unknown, doubts: Doubts, depth
     // protobufjs's `toObject` adds a key that names the chosen member of a oneof, so that key is allowed.
     if (!Object.hasOwn(type.oneofs ?? {}, key)) keyCheckOf(type)(value, key, doubts)
   }
-  // protobufjs also reads inherited fields, such as the getters of a class.
+  // protobufjs reads an inherited field only if it is repeated or required, and would drop the other getters of a class.
+  const prototype = value.$type === type ? null : Object.getPrototypeOf(value)
   for (const field of type.fieldsArray) {
-    if (!(field.repeated || field.required) || Object.hasOwn(value, field.name) || value[field.name] == null) continue
+    if (!(field.repeated || field.required || hasGetter(prototype, field.name))) continue
+    if (Object.hasOwn(value, field.name) || value[field.name] == null) continue
     setOwn(message, field.name, checkedField(field.resolve(), value[field.name], doubts, depth))
   }
   const zeros = zerosOf(type).filter(([{ name }]) => isZero(message[name])).map(([, bytes]) => bytes)
