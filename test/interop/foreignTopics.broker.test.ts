@@ -227,22 +227,36 @@ describe.skipIf(missing)("a topic of a Java service", () => {
     })
   )
 
-  // For this time, this client and Java 4.2.4 write -2.25, and Java 5.0.2 writes -1.75. The JSON doesn't say which of them wrote it.
   test(
-    "a time before 1970 with a fraction of a second keeps its value in Avro, and each side misreads the other's in JSON",
+    "Java reads a time before 1970 with a fraction of a second",
     Effect.fnUntraced(function*(broker) {
-      const [prefix, sent] = [yield* topicUnder(broker, {}), "1969-12-31T23:59:58.250Z"]
-      const cases = [
-        ["avro", Codec.avro(Payment, { register: false }), sent, sent],
-        ["json", Codec.json(Payment, { register: false }), "1969-12-31T23:59:59.750Z", "1969-12-31T23:59:57.750Z"]
-      ] as const
-      for (const [format, codec, weRead, javaReads] of cases) {
+      const prefix = yield* topicUnder(broker, {})
+      const times = ["1965-03-04T23:59:59.999Z", "1969-12-31T23:59:59.750Z", "-000044-03-15T12:00:00.001Z"]
+      const Counted = Schema.Struct({ ...Payment.fields, at: Schema.NullOr(Schema.DateFromMillis) })
+      for (const format of ["avro", "json"] as const) {
         const [kind, name] = [`payment-${format}`, prefix + format]
-        yield* java("make", kind, name, `id=0 at=${sent}`)
-        assert.deepStrictEqual(yield* read(name, codec, 1), [{ ...nothing, id: 0n, at: new Date(weRead) }])
-        yield* write(name, codec, { ...nothing, id: 1n, at: new Date(sent) })
-        assert.deepStrictEqual(yield* java("show", kind, name, 2), [`id=0 at=${sent}`, `id=1 at=${javaReads}`])
+        yield* java("make", kind, name, `id=0 at=${times[1]}`)
+        const sent = times.map((time) => ({ ...nothing, id: 0n, at: new Date(time) }))
+        const codecs = [Payment, Counted].map((schema: Schema.Codec<any, any>): Codec.Codec<any> =>
+          format === "avro" ? Codec.avro(schema, { register: false }) : Codec.json(schema, { register: false })
+        )
+        for (const codec of codecs) yield* write(name, codec, ...sent)
+        const inJava = [times[1], ...times, ...times].map((time) => `id=0 at=${time.replace(/^-00/, "-")}`)
+        assert.deepStrictEqual(yield* java("show", kind, name, 7), inJava)
+        for (const codec of codecs) assert.deepStrictEqual(yield* read(name, codec, 7), [sent[1], ...sent, ...sent])
       }
+    })
+  )
+
+  // Java 5.0.2 writes this time as -1.75. Java 4.2.4 means 23:59:59.750 by that, and the JSON doesn't say which of them wrote it.
+  test(
+    "an earlier time with a fraction is misread in the JSON of Java 5",
+    Effect.fnUntraced(function*() {
+      const name = topicName()
+      yield* java("make", "payment-json", name, "id=0 at=1969-12-31T23:59:58.250Z")
+      assert.deepStrictEqual(yield* read(name, Codec.json(Payment, { register: false }), 1), [
+        { ...nothing, id: 0n, at: new Date("1969-12-31T23:59:59.750Z") }
+      ])
     })
   )
 

@@ -6,7 +6,7 @@
  */
 import type * as SchemaAST from "effect/SchemaAST"
 import { Buffer } from "node:buffer"
-import { decimalPattern, nanosPerMilli } from "../avro/logicalTypes.ts"
+import { decimalPattern, nanosPerMilli, type TimeUnit } from "../avro/logicalTypes.ts"
 import { describe, isDecimal, takesNull, type Type } from "../avro/type.ts"
 import { hasForm, isWhole, itemsOf, literalsOf, type Member, membersOf, propertiesOf } from "../effectSchema/members.ts"
 import { type Budget, sizes } from "../memory/decodeLimit.ts"
@@ -86,6 +86,27 @@ const jsonOfDefault = (json: unknown, declared: Type | undefined): unknown => {
   return Object.fromEntries(Object.entries(json).map(([key, it]) => [key, jsonOfDefault(it, Forms.typeAt(type, key))]))
 }
 
+/** The union member that holds a time as a count, such as `DateFromMillis` or `BigInt`. */
+const counterOf = (members: ReadonlyArray<Member>): Member | undefined =>
+  members.find((it) => it.nanos !== undefined || isCount(it))
+
+const countFor = (member: Member, nanos: bigint, unit: TimeUnit): number | string => {
+  const count = Forms.countOf(nanos, member.nanos ?? unit.nanos)
+  return member.form === "number" ? Number(count) : String(count)
+}
+
+/** The count for the ISO text of a timestamp, if the schema has no member that takes the text itself. */
+const countOfText = (text: string, members: ReadonlyArray<Member>, type: Type | undefined): unknown => {
+  const unit = Forms.jsonUnitOf(type)
+  if (unit === undefined || !unit.name.startsWith("timestamp")) return undefined
+  const member = counterOf(members)
+  if (member === undefined || members.some((it) => it !== member && (it.form === "string" || Forms.isTime(it)))) {
+    return undefined
+  }
+  const nanos = Forms.readIsoText(text)
+  return nanos === undefined ? undefined : countFor(member, nanos, unit)
+}
+
 const withoutUnit = "the number has no known unit of time; set register: false to use the topic's definition"
 
 /**
@@ -124,7 +145,7 @@ export class ForeignReader {
     if (typeof json === "string") {
       return type !== undefined && members.some((it) => isDecimalText(it, type))
         ? Forms.decimalOfText(json, type)
-        : json
+        : countOfText(json, members, type) ?? json
     }
     const digits = digitsOf(json)
     if (digits !== undefined || Array.isArray(json)) {
@@ -152,10 +173,9 @@ export class ForeignReader {
     if (unit.since === "1970" && members.some(Forms.isTime)) {
       return Forms.dateOf(Forms.readTime(json, unit)).toISOString()
     }
-    const member = members.find((it) => it.nanos !== undefined || isCount(it))
+    const member = counterOf(members)
     if (member === undefined || (!this.javaForms && isWholeNumber(digitsOf(json) ?? ""))) return undefined
-    const count = Forms.countOf(Forms.readTime(json, unit), member.nanos ?? unit.nanos)
-    return member.form === "number" ? Number(count) : String(count)
+    return countFor(member, Forms.readTime(json, unit), unit)
   }
 
   private readNumber(
@@ -233,7 +253,7 @@ const writeScalar = (json: string | number, members: ReadonlyArray<Member>, type
   if (typeof json === "string" && unit !== undefined && members.some(Forms.isTime)) {
     return Forms.writeTime(BigInt(Date.parse(json)) * nanosPerMilli, type)
   }
-  const member = members.find((it) => it.nanos !== undefined || isCount(it))
+  const member = counterOf(members)
   const isInteger = typeof json === "number" ? Number.isInteger(json) : member !== undefined && /^-?\d+$/.test(json)
   if (isInteger && unit !== undefined && member !== undefined) {
     return Forms.writeTime(BigInt(json) * (member.nanos ?? unit.nanos), type)

@@ -93,8 +93,10 @@ const readSeconds = (digits: string): bigint => {
   const [, sign, whole, fraction = "", exponent = "0"] = decimalPattern.exec(digits) ??
     mismatch("the number is no time")
   // For a time before 1970, Java 4 writes the preceding whole second, and then the nanoseconds since that second. Java 5.0.2 writes the
-  // plain negative number, which looks the same.
-  if (fraction.length === 9 && exponent === "0") return BigInt(sign + whole) * nanosPerSecond + BigInt(fraction)
+  // plain negative number, which looks the same, unless it begins with -0.
+  if (fraction.length === 9 && exponent === "0" && sign + whole !== "-0") {
+    return BigInt(sign + whole) * nanosPerSecond + BigInt(fraction)
+  }
   const shift = 9 - fraction.length + Number(exponent)
   const unscaled = BigInt(sign + whole + fraction)
   return shift >= 0 ? unscaled * 10n ** BigInt(shift) : countOf(unscaled, 10n ** BigInt(-shift))
@@ -110,12 +112,30 @@ export const readTime = (json: unknown, unit: TimeUnit): bigint => {
 
 export const dateOf = (nanos: bigint): Date => toDate(countOf(nanos, nanosPerMilli))
 
+/** ISO text with as many digits as the time needs, and at least milliseconds. */
+const isoTextOf = (nanos: bigint): string => {
+  const belowMilli = nanos - countOf(nanos, nanosPerMilli) * nanosPerMilli
+  return dateOf(nanos).toISOString().replace("Z", `${String(belowMilli).padStart(6, "0").replace(/(000)+$/, "")}Z`)
+}
+
+/** Reads the ISO text of an `Instant`, in nanoseconds. Undefined for any other text. */
+export const readIsoText = (text: string): bigint | undefined => {
+  const [, whole, fraction = ""] = /^([-+\d]+-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?Z$/.exec(text) ?? []
+  const date = new Date(`${whole}Z`)
+  // A `Date` would move an impossible day into the next month.
+  if (date.toJSON() !== `${whole}.000Z`) return undefined
+  return BigInt(date.getTime()) * nanosPerMilli + BigInt(fraction.padEnd(9, "0"))
+}
+
 export const writeTime = (nanos: bigint, type: Type): unknown => {
   const unit = jsonUnitOf(type)!
   if (isOfConnect(type) || isLegacyDate(type)) return jsonNumber(String(countOf(nanos, unit.nanos)))
   const seconds = countOf(nanos, nanosPerSecond)
   const nano = Number(nanos - seconds * nanosPerSecond)
-  if (unit.name.startsWith("timestamp")) return jsonNumber(`${seconds}.${String(nano).padStart(9, "0")}`)
+  if (unit.name.startsWith("timestamp")) {
+    // Java 4 and Java 5 read a negative number with a fraction as different times. Both read the text alike.
+    return seconds < 0n && nano !== 0 ? isoTextOf(nanos) : jsonNumber(`${seconds}.${String(nano).padStart(9, "0")}`)
+  }
   const parts = [...partsOf(dateOf(nanos)), nano]
   if (unit.since === "1970") return unit.name === "date" ? parts.slice(0, 3) : parts
   return seconds >= 0n && seconds < 86_400n ? parts.slice(3) : mismatch("expected a time of the day")

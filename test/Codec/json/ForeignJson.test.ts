@@ -2,7 +2,7 @@
  * The JSON of other clients. The texts that are said to be Java's are those of its client 4.2.4.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { BigDecimal, Effect, Schema } from "effect"
+import { BigDecimal, DateTime, Effect, Schema } from "effect"
 import * as Codec from "../../../src/Codec.ts"
 import { JsonNumber, parseExactly } from "../../../src/Codec/json/text.ts"
 import { Budget } from "../../../src/Codec/memory/decodeLimit.ts"
@@ -93,7 +93,8 @@ describe("times", () => {
 
   it.each<[unknown, string, string]>([
     [instant, "1700000000.123000000", "2023-11-14T22:13:20.123Z"],
-    [instant, "-2.250000000", "1969-12-31T23:59:58.250Z"],
+    [instant, "-2.000000000", "1969-12-31T23:59:58.000Z"],
+    [instant, `"1965-03-04T23:59:59.999Z"`, "1965-03-04T23:59:59.999Z"],
     [{ type: "int", logicalType: "date" }, "[2024,2,29]", "2024-02-29T00:00:00.000Z"],
     [
       { type: "long", logicalType: "local-timestamp-millis" },
@@ -114,6 +115,30 @@ describe("times", () => {
       const codec = Codec.json(x(schema), { definition, javaForms: true })
       assert.deepStrictEqual([decode(codec, `{"x":${json}}`), textOf(codec, value)], [value, `{"x":${json}}`])
     }
+  })
+
+  it.each<[string, Schema.Codec<any, any>, unknown, string]>([
+    ["timestamp-millis", Schema.DateTimeUtcFromMillis, DateTime.makeUnsafe(-1), "1969-12-31T23:59:59.999Z"],
+    ["timestamp-millis", Schema.Int, -1750, "1969-12-31T23:59:58.250Z"],
+    ["timestamp-micros", Schema.BigInt, -1_000_001n, "1969-12-31T23:59:58.999999Z"],
+    ["timestamp-nanos", Schema.BigInt, -1n, "1969-12-31T23:59:59.999999999Z"]
+  ])("a count of %s before 1970 keeps all its digits as text", (logicalType, schema, count, iso) => {
+    const definition = recordOf({ x: ["null", { type: "long", logicalType }] })
+    const text = textOf(Codec.json(x(schema), { definition, javaForms: true }), { x: count })
+    assert.strictEqual(text, `{"x":"${iso}"}`)
+    for (const options of [{ definition }, { definition, javaForms: true }, { register: false }]) {
+      const read = decode(Codec.json(x(schema), options), text, writerOf(definition, "JSON"))
+      assert.strictEqual(String(read.x), String(count))
+    }
+  })
+
+  it("a stored number before 1970 is read as its whole second and the time since then", () => {
+    const codec = Codec.json(x(Schema.Date), { definition: recordOf({ x: instant }), javaForms: true })
+    assert.deepStrictEqual(decode(codec, `{"x":-2.250000000}`), { x: new Date("1969-12-31T23:59:58.250Z") })
+  })
+
+  it("Java 5's number for the last second of 1969 is read, since no other writer has a whole second of -0", () => {
+    assert.deepStrictEqual(auto(instant, "-0.250000000"), new Date("1969-12-31T23:59:59.750Z"))
   })
 
   it("Codec.auto reads Java's JSON times before 1970", () => {
