@@ -51,6 +51,27 @@ export const parseJson = (text: string): unknown =>
 export const jsonNumber = (digits: string): unknown =>
   (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(digits)
 
+export const isJsonNumber = (value: unknown): value is { readonly rawJSON: string } =>
+  (JSON as unknown as { isRawJSON(value: unknown): boolean }).isRawJSON(value)
+
+/** Like `parseJson`, for JSON that is written again. A number that would get another spelling, such as `0.0`, becomes a `jsonNumber`. */
+export const parseJsonKeepingNumbers = (text: string): unknown =>
+  JSON.parse(text, (_, value, context?: { readonly source: string }) => {
+    if (typeof value !== "number") return value
+    const digits = context!.source
+    return isWholeNumber(digits) ? exactNumber(digits) : digits === String(value) ? value : jsonNumber(digits)
+  })
+
+/** Turns a result of `parseJsonKeepingNumbers` into that of `parseJson`. */
+export const withPlainNumbers = (json: unknown): unknown =>
+  isJsonNumber(json)
+    ? Number(json.rawJSON)
+    : Array.isArray(json)
+    ? json.map(withPlainNumbers)
+    : isObject(json)
+    ? Object.fromEntries(Object.entries(json).map(([key, part]) => [key, withPlainNumbers(part)]))
+    : json
+
 /** Writes JSON, with a `bigint` as a number. */
 export const formatJson = (value: unknown): string =>
   JSON.stringify(value, (_, part) => typeof part === "bigint" ? jsonNumber(String(part)) : part)

@@ -45,6 +45,22 @@ interface Settings {
 
 const plainBytes: Asking<Registered> = Effect.succeed({ schema: undefined, version: undefined })
 
+/**
+ * Adds the way out to a broker's failure to load a default of the topic's schema. A running producer goes on trying, and so outlasts the
+ * repair.
+ */
+const explainingLock = <A>(asking: Asking<A>, topic: string, isRunning: boolean): Asking<A> =>
+  Effect.mapError(asking, (error) => {
+    const { operation, reason } = error
+    if (reason._tag !== "ServerError" || !reason.message.includes("Invalid default for field")) return error
+    const message = `the broker can't load the topic's schema, and so refuses every producer: ${reason.message}; ` +
+      "correct that default, let the consumers read what is stored, and then remove the schema with the admin client's schemas.delete"
+    const explained = isRunning
+      ? new PulsarError.ServerError({ message, code: reason.code })
+      : new PulsarError.IncompatibleSchemaError({ message })
+    return PulsarError.make(operation, explained, topic)
+  })
+
 export class ProducerSchemas {
   private readonly settings: Settings
   private readonly sessionState: SessionState
@@ -54,6 +70,7 @@ export class ProducerSchemas {
   /** The topic's latest known schema, for a codec that has no schema of its own. */
   private current: SchemaInfo | undefined
   private attempts = 0
+  private hasOpened = false
 
   constructor(settings: Settings, sessionState: SessionState) {
     this.settings = settings
@@ -73,7 +90,10 @@ export class ProducerSchemas {
   ): Asking<BaseCommand> {
     const { autoProduce, schema, topic } = this.settings
     const request: typeof requestOnce = (schema) =>
-      Effect.retry(Effect.suspend(() => requestOnce(schema)), { while: isOfEarlierAttempt, times: 3 })
+      Effect.suspend(() => explainingLock(requestOnce(schema), topic, this.hasOpened)).pipe(
+        Effect.retry({ while: isOfEarlierAttempt, times: 3 }),
+        Effect.tap(() => Effect.sync(() => this.hasOpened = true))
+      )
     // If a step after PRODUCER fails, close the producer, which the broker has already created.
     const leaveOnError = <A>(step: Asking<A>) =>
       Effect.tapError(step, () => Effect.sync(() => this.sessionState.leave()))
@@ -143,7 +163,7 @@ export class ProducerSchemas {
       topic,
       toWire(schema),
       producerJudge,
-      (it) => getOrCreateSchema(connection, topic, it!)
+      (it) => explainingLock(getOrCreateSchema(connection, topic, it!), topic, true)
     ).pipe(Effect.tap((version) => this.checkHeader(connection, schema, version)))
   }
 

@@ -3,13 +3,15 @@
  */
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
+import { takesDefaultOfAnyMember } from "../Client/schemas/schemas.ts"
+import { unloadableDefaultsOf, whyUnloadable } from "../Codec/registry/unloadableDefaults.ts"
 import type { SchemaInfo } from "../Codec/schemaInfo.ts"
-import type { PulsarError } from "../PulsarError.ts"
+import { IncompatibleSchemaError, type PulsarError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Call, Schemas } from "./admin.ts"
 import * as Answers from "./answers.ts"
 import { onTopic, requireUnpadded, type Target } from "./names.ts"
-import type { Rest } from "./rest.ts"
+import { fail, type Rest } from "./rest.ts"
 
 /** The path of a topic's schemas. The local name is encoded twice, because these routes decode it twice. */
 const pathOf = ({ path }: Target): string =>
@@ -36,6 +38,17 @@ const isIncompatible = ({ reason }: PulsarError) => reason._tag === "Incompatibl
 const on = <A>(verb: string, topic: string, call: (path: string) => Call<A>): Call<A> =>
   onTopic(`schemas.${verb}`, topic, (target) => call(pathOf(target)), ({ classic }) => call(pathOf(classic)))
 
+/** The broker is asked for its version only if a default makes that matter. Without an answer it may be an old one. */
+const requireLoadable = Effect.fnUntraced(function*(rest: Rest, schema: SchemaInfo) {
+  if (unloadableDefaultsOf(schema).length === 0) return
+  const version = yield* Effect.match(rest.exchange("GET", "brokers/version"), {
+    onSuccess: ({ body }) => /\d+\.\d+/.exec(body.toString())?.[0] ?? "",
+    onFailure: () => ""
+  })
+  const message = whyUnloadable(schema, takesDefaultOfAnyMember(`Pulsar Server${version}`))
+  if (message !== undefined) yield* fail(new IncompatibleSchemaError({ message }))
+})
+
 export const makeSchemas = (rest: Rest): Schemas => ({
   versions: (topic) =>
     Effect.map(
@@ -46,7 +59,11 @@ export const makeSchemas = (rest: Rest): Schemas => ({
     on(
       "create",
       topic,
-      (path) => Effect.andThen(requireUnpadded(topic), rest.send("POST", `${path}/schema`, bodyOf(schema)))
+      (path) =>
+        requireUnpadded(topic).pipe(
+          Effect.andThen(requireLoadable(rest, schema)),
+          Effect.andThen(rest.send("POST", `${path}/schema`, bodyOf(schema)))
+        )
     ),
   isCompatible: (topic, schema) =>
     on("isCompatible", topic, (path) =>

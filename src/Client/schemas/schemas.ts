@@ -7,6 +7,7 @@ import { asBuffer } from "../../internal/bytes.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import { pulsar, type Schema } from "../../Protocol/PulsarApiGenerated.js"
 import { IncompatibleSchemaError, make, type PulsarError, ServerError } from "../../PulsarError.ts"
+import { isBefore } from "../brokerVersion.ts"
 import type { Connection } from "../connection/connection.ts"
 
 /** The protocol's schema type for raw bytes, which a broker also reports for a deleted schema. */
@@ -117,6 +118,9 @@ export const listSchemas = Effect.fnUntraced(
   }
 )
 
+/** Whether a union's default may belong to a later member than the first. Pulsar 4.1 is the first with Avro 1.12, which allows that. */
+export const takesDefaultOfAnyMember = (serverVersion: string): boolean => !isBefore(serverVersion, "4.1")
+
 /** A codec's schema in wire form. With `register: false` it is never added to a topic. */
 export type OwnSchema = Schema & { readonly register?: false | undefined }
 
@@ -126,6 +130,10 @@ export type OwnSchema = Schema & { readonly register?: false | undefined }
  */
 export interface Judge {
   readonly isProducer: boolean
+  /** Whether a consumer has subscribed before. It must outlast the deletion of its topic's schema. */
+  readonly isRunning?: boolean
+  /** Why a broker would store the schema, and then refuse every producer of the topic. See `takesDefaultOfAnyMember`. */
+  readonly whyUnloadable: (own: Schema, anyMember: boolean) => string | undefined
   readonly meansTheSame: (own: Schema, stored: Schema) => boolean
   /** Extends the broker's rejection with the fields that cause it, and advice. Undefined keeps the broker's text. */
   readonly explain: (refusal: string, own: OwnSchema, latest: Schema, topic: string) => string | undefined
@@ -134,6 +142,8 @@ export interface Judge {
 /**
  * Sends a request that carries a schema. If the broker rejects the schema but stores an equivalent one, the request is
  * repeated with the stored schema. Brokers distinguish definitions by details that affect no message.
+ *
+ * A schema that the broker couldn't load again is never added to a topic.
  */
 export const withStoredEquivalent = <A>(
   connection: Connection,
@@ -157,22 +167,39 @@ export const withStoredEquivalent = <A>(
       ({ reason }) => reason._tag === "IncompatibleSchemaError" && !judge.isProducer && list.length > 1,
       ({ reason }) => refuse(list, operation, reason.message)
     )
+  const requestOwn = () =>
+    Effect.catchIf(
+      request(own),
+      ({ reason }) => reason._tag === "IncompatibleSchemaError",
+      (refusal) =>
+        Effect.matchEffect(
+          listSchemas(connection, topic, own.schemaData.length > 0 ? 1 + maxEarlierVersions : 1, endsInEquivalent, get),
+          {
+            onSuccess: (list) => requestStored(list, refusal.operation, refusal.reason.message),
+            onFailure: (error) => Effect.fail(isWithheld(error) ? refusal : error)
+          }
+        )
+    )
   if (own.register === false) {
     return !judge.isProducer ? request(autoConsume) : Effect.flatMap(
       listSchemas(connection, topic, Infinity, endsInEquivalent, get),
       (list) => requestStored(list, "createProducer", "the topic has no version with the codec's definition")
     )
   }
-  return Effect.catchIf(
-    request(own),
-    ({ reason }) => reason._tag === "IncompatibleSchemaError",
-    (refusal) =>
-      Effect.matchEffect(
-        listSchemas(connection, topic, own.schemaData.length > 0 ? 1 + maxEarlierVersions : 1, endsInEquivalent, get),
-        {
-          onSuccess: (list) => requestStored(list, refusal.operation, refusal.reason.message),
-          onFailure: (error) => Effect.fail(isWithheld(error) ? refusal : error)
-        }
-      )
-  )
+  const unloadable = judge.whyUnloadable(own, takesDefaultOfAnyMember(connection.serverVersion))
+  if (unloadable !== undefined) {
+    const operation = judge.isProducer ? "createProducer" : "subscribe"
+    const refused = Effect.fail(make(operation, new IncompatibleSchemaError({ message: unloadable }), topic))
+    const count = judge.isProducer ? 1 + maxEarlierVersions : 1
+    return Effect.matchEffect(listSchemas(connection, topic, count, endsInEquivalent, get), {
+      onSuccess: (list) => {
+        if (judge.isProducer) return endsInEquivalent(list) ? request(list.at(-1)!.schema) : refused
+        // A consumer's schema is only compared if the topic has one.
+        return list.length > 0 ? requestOwn() : judge.isRunning ? request(autoConsume) : refused
+      },
+      onFailure: (error) =>
+        !isWithheld(error) && !isLost(error) ? Effect.fail(error) : judge.isProducer ? refused : request(autoConsume)
+    })
+  }
+  return requestOwn()
 }

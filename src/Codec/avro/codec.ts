@@ -23,7 +23,7 @@ import { Budget, spendOnDecoding } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
 import { type Checked, type FormatOptions } from "../options.ts"
-import { formatJson, type PlainObject } from "../plainData.ts"
+import { formatJson, parseJsonKeepingNumbers, type PlainObject } from "../plainData.ts"
 import {
   encodeNeedsTopic,
   type Finding,
@@ -299,7 +299,7 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
       ? (stored) => stored.type === "AVRO" ? unitConflictsOf(type, parseType(stored.data)) : []
       : undefined,
     inUnitsOf: own && ((stored, versions = [], readers) => {
-      const json = parseDefinition(own.info.data)
+      const json = parseDefinition(own.info.data, parseJsonKeepingNumbers)
       const known = unitsOfVersions(type!, hasTimes(type!) ? [stored, ...versions].flatMap(avroTypesOf) : [])
       const [latest] = versions
       // A version without times may be that of a writer that couldn't look at the topic, such as an outbox.

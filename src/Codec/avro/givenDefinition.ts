@@ -2,10 +2,10 @@
  * Turns an Avro definition as the user gives it into the data of a schema.
  *
  * An `.avsc` file may be a list of named types that refer to each other. Brokers take only one record, so the others are written out where
- * that record first uses them.
+ * that record first uses them. Numbers keep their spelling, because a broker makes a new version for the default `0` in place of `0.0`.
  */
 import { mismatch } from "../mismatch.ts"
-import { formatJson, isObject, type PlainObject } from "../plainData.ts"
+import { formatJson, isObject, parseJsonKeepingNumbers, type PlainObject } from "../plainData.ts"
 import { isSchemaType } from "../schemaInfo.ts"
 import { fullNameOf, lastPart, parseDefinition, qualify } from "./type.ts"
 
@@ -103,7 +103,7 @@ export const dataOfDefinition = (
 ): Uint8Array => {
   if (ArrayBuffer.isView(given)) mismatch(`the definition is bytes; give its text, as from readFileSync(path, "utf8")`)
   const data = encoder.encode(typeof given === "string" ? given.trim() : formatJson(given))
-  const json = parseDefinition(data)
+  const json = parseDefinition(data, parseJsonKeepingNumbers)
   const field = fieldWithDefinition(json)
   if (field !== undefined) {
     mismatch(`this is a whole schema of Pulsar, such as an upload file; the definition is its field ${field}`)

@@ -173,6 +173,17 @@ export const qualify = (name: string, namespace: string) =>
 export const fullNameOf = ({ name, namespace }: PlainObject, outer: string): string =>
   qualify(String(name), typeof namespace === "string" ? namespace : outer)
 
+/** What each type needs that can't stand as a word alone. */
+const nestedParts = new Map([
+  ["enum", `"name": ..., "symbols": [...]`],
+  ["array", `"items": ...`],
+  ["map", `"values": ...`],
+  ["fixed", `"name": ..., "size": ...`],
+  ["record", `"name": ..., "fields": [...]`]
+])
+
+export const mustBeNested = "must be nested"
+
 class Parser {
   private readonly defined = new Map<string, Type>()
 
@@ -183,6 +194,11 @@ class Parser {
       if (branches.some(({ kind }) => kind === "union")) mismatch("a union can't hold a union")
       checkUnique(branches.map(nameOf), "union branch")
       return { kind: "union", branches }
+    }
+    if (typeof json === "string" && nestedParts.has(json)) {
+      mismatch(
+        `the type ${json} ${mustBeNested}; in place of "${json}" write { "type": "${json}", ${nestedParts.get(json)} }`
+      )
     }
     const node = isObject(json) ? json : { type: json }
     const kind = node.type
@@ -257,8 +273,8 @@ class Parser {
 }
 
 /** A definition's JSON. Java's parser allows comments in it, so brokers store them. */
-export const parseDefinition = (data: Uint8Array): unknown =>
-  parseJson(
+export const parseDefinition = (data: Uint8Array, parse = parseJson): unknown =>
+  parse(
     utf8.decode(data).replace(
       /"[^"\\]*(?:\\.[^"\\]*)*"?|\/\*[^]*?(?:\*\/|$)|\/\/[^\r\n]*/g,
       (part) => part[0] === "/" ? " " : part
@@ -266,7 +282,8 @@ export const parseDefinition = (data: Uint8Array): unknown =>
   )
 
 /** Parses a schema's data: a definition as JSON text. */
-export const parseType = (data: Uint8Array): Type => new Parser().parse(parseDefinition(data), "", 0)
+export const parseType = (data: Uint8Array, parse = parseJson): Type =>
+  new Parser().parse(parseDefinition(data, parse), "", 0)
 
 /** The types directly inside a type. */
 export const partsOf = (type: Type): ReadonlyArray<Type> =>

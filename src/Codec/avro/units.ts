@@ -58,7 +58,7 @@ export const jsr310Units = (own: Type, known: Units): Units =>
 export const definitionInUnits = (definition: unknown, parsed: Type, units: Units): unknown => {
   const change = (json: unknown, type: Type): unknown => {
     const unit = units.get(type[source])
-    if (unit !== undefined) return { ...type[source], logicalType: unit.name }
+    if (unit !== undefined) return { ...isObject(json) ? json : type[source], logicalType: unit.name }
     if (type.kind === "union") return type.branches.map((branch, i) => change((json as Array<unknown>)[i], branch))
     if (!isObject(json)) return json
     if (type.kind === "array") return { ...json, items: change(json.items, type.items) }

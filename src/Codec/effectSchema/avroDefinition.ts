@@ -16,6 +16,7 @@
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { inField, mismatch } from "../mismatch.ts"
+import { isJsonNumber } from "../plainData.ts"
 import { declaredAs, hasForm, isWhole, onTheWire } from "./members.ts"
 
 type Avro = string | { readonly [name: string]: unknown } | ReadonlyArray<unknown>
@@ -197,7 +198,7 @@ class Walk {
   private once<A>(part: A): A
   private once(part: unknown): unknown {
     if (Array.isArray(part)) return part.map((member) => this.once(member))
-    if (typeof part !== "object" || part === null) return part
+    if (typeof part !== "object" || part === null || isJsonNumber(part)) return part
     const { name, namespace, type } = part as { readonly [name: string]: unknown }
     if (type === "enum" || type === "record" || type === "fixed") {
       const fullName = namespace === undefined ? String(name) : `${namespace}.${name}`

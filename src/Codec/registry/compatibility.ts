@@ -15,6 +15,7 @@ import { fromWire, type SchemaInfo } from "../schemaInfo.ts"
 import { exactDifferencesOf } from "./exactDifferences.ts"
 import { meansTheSame } from "./registration.ts"
 import { errorAt, type Finding, inPart, listOf, textOfFinding, warningAt } from "./topicRules.ts"
+import { whyUnloadable } from "./unloadableDefaults.ts"
 
 /** `"backward"`: the codec's schema must read the topic's. `"forward"`: the topic's must read the codec's. */
 export type Direction = "backward" | "forward"
@@ -250,6 +251,10 @@ const adviceFor = (
 const judgeFor = (isProducer: boolean) => ({
   isProducer,
   meansTheSame,
+  whyUnloadable: (own: Schema, anyMember: boolean): string | undefined => {
+    const schema = fromWire(own)
+    return schema && whyUnloadable(schema, anyMember)
+  },
   explain: (
     refusal: string,
     ownWire: Schema & Pick<SchemaInfo, "register">,
@@ -283,3 +288,4 @@ const judgeFor = (isProducer: boolean) => ({
 
 export const producerJudge = judgeFor(true)
 export const consumerJudge = judgeFor(false)
+export const runningConsumerJudge = { ...consumerJudge, isRunning: true }

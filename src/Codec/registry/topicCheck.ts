@@ -18,6 +18,7 @@ import {
   warningAt
 } from "./topicRules.ts"
 import { decideWriting, noSchema } from "./topicWriting.ts"
+import { unloadableDefaultsOf } from "./unloadableDefaults.ts"
 
 /**
  * One stored version of a topic's schema.
@@ -154,9 +155,10 @@ const registering = <A>(codec: Codec<A>, versions: ReadonlyArray<Version>, polic
   const directions = (["backward", "forward"] as const)
     .filter((it) => compatibility.startsWith("FULL") || compatibility.startsWith(it.toUpperCase()))
   const refusals = refusalsOf(own, versions, compatibility, directions)
-  return refusals.some(([, findings]) => findings.length > 0)
-    ? refusals
-    : [[undefined, [warningAt("", "the producer would register a new version")]]]
+  if (refusals.some(([, findings]) => findings.length > 0)) return refusals
+  // The check doesn't know the broker's version.
+  const unloadable = unloadableDefaultsOf(own).map((it) => (it.isOfLaterMember ? warningAt : errorAt)("", it.message))
+  return [[undefined, [warningAt("", "the producer would register a new version"), ...unloadable]]]
 }
 
 const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: Policy): ReadonlyArray<Found> => {

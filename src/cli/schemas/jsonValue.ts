@@ -15,7 +15,8 @@ import { Doubts } from "../../Codec/doubts.ts"
 import { bytesOfBase64, typeAt } from "../../Codec/json/javaForms.ts"
 import { saysSeparated, splitSchema } from "../../Codec/keyValue.ts"
 import { failEncoding, inField, maxDepth, mismatch, tooDeep } from "../../Codec/mismatch.ts"
-import { formatJson, isObject, type PlainObject } from "../../Codec/plainData.ts"
+import { formatJson, isObject, type PlainObject, withPlainNumbers } from "../../Codec/plainData.ts"
+import { overflowsFloat } from "../../Codec/primitives.ts"
 import { rootShapeOf } from "../../Codec/protobuf/nativeSchema.ts"
 import { type FieldShape, integerRanges, lengthDelimited, type Shape, wireTypes } from "../../Codec/protobuf/wire.ts"
 import { definitionCheckOf } from "../../Codec/registry/definitionCheck.ts"
@@ -114,6 +115,7 @@ const writeScalar = (writer: protobuf.Writer, { symbols, type }: FieldShape, jso
   if (type === "bool") return typeof json === "boolean" ? writer.bool(json) : mismatch("expected a boolean")
   if (type === "float" || type === "double") {
     const number = floatOf(json)
+    if (type === "float" && overflowsFloat(number as number)) mismatch(`${number} is out of the range of float`)
     return typeof number === "number" ? writer[type](number) : mismatch("expected a number")
   }
   if (type === "message" || type === "group") return mismatch("the field's type is not described, or is a group")
@@ -170,8 +172,8 @@ const through = (convert: (json: unknown) => unknown, codec: Codec.Codec<any>): 
     })
 })
 
-/** A codec whose `encode` takes JSON. Throws a `Mismatch` for a schema that it can't write. */
-export const jsonCodecOf = (schema: Codec.SchemaInfo | undefined): Codec.Codec<any> => {
+/** The codec for a schema whose messages hold no JSON text. */
+const typedCodecOf = (schema: Codec.SchemaInfo | undefined): Codec.Codec<any> => {
   switch (schema?.type) {
     case undefined:
       return through(bytesOf, Codec.bytes)
@@ -181,18 +183,9 @@ export const jsonCodecOf = (schema: Codec.SchemaInfo | undefined): Codec.Codec<a
       const write = writerOf(type)
       return through((json) => write(avroValueOf(json, type)), Codec.bytes)
     }
-    case "JSON": {
-      const check = definitionCheckOf(schema, false)
-      return through((json) => (check(json), formatJson(json)), Codec.string)
-    }
     case "PROTOBUF_NATIVE": {
       const shape = rootShapeOf(schema.data)
       return through((json) => writeMessage(shape, json), Codec.bytes)
-    }
-    case "KEY_VALUE": {
-      const { key, value } = splitSchema(schema)
-      const encoding = saysSeparated(schema) ? "separated" : "inline"
-      return Codec.keyValue(jsonCodecOf(key), jsonCodecOf(value), { encoding })
     }
     case "STRING":
       return /^utf-?8$/i.test(schema.properties.__charset ?? "UTF-8") ? Codec.string : mismatch("its text is not UTF-8")
@@ -219,4 +212,16 @@ export const jsonCodecOf = (schema: Codec.SchemaInfo | undefined): Codec.Codec<a
         .find(({ schemaInfo }) => schemaInfo?.type === schema!.type) ??
         mismatch(`a schema of the type ${schema!.type} doesn't say how to write a value`)
   }
+}
+
+/** A codec whose `encode` takes a result of `parseJsonKeepingNumbers`. Throws a `Mismatch` for a schema that it can't write. */
+export const jsonCodecOf = (schema: Codec.SchemaInfo | undefined): Codec.Codec<any> => {
+  if (schema?.type === "KEY_VALUE") {
+    const { key, value } = splitSchema(schema)
+    const encoding = saysSeparated(schema) ? "separated" : "inline"
+    return Codec.keyValue(jsonCodecOf(key), jsonCodecOf(value), { encoding })
+  }
+  if (schema?.type !== "JSON") return through(withPlainNumbers, typedCodecOf(schema))
+  const check = definitionCheckOf(schema, false)
+  return through((json) => (check(withPlainNumbers(json)), formatJson(json)), Codec.string)
 }

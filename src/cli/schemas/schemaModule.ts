@@ -7,7 +7,14 @@ import { checkDefault, encodeDefault } from "../../Codec/avro/defaults.ts"
 import { type Field, parseDefinition, parseType, source, type Type } from "../../Codec/avro/type.ts"
 import { saysSeparated, splitSchema } from "../../Codec/keyValue.ts"
 import { mismatch } from "../../Codec/mismatch.ts"
-import { isObject, utf8 } from "../../Codec/plainData.ts"
+import {
+  isJsonNumber,
+  isObject,
+  parseJson,
+  parseJsonKeepingNumbers,
+  utf8,
+  withPlainNumbers
+} from "../../Codec/plainData.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
 import { plainTypesOf } from "./plainTypes.ts"
 import { commentOf, Identifiers, listOf, literalOf, quoted } from "./schemaNames.ts"
@@ -36,8 +43,8 @@ const withRefusedDefaults = (root: Type, registers: boolean) =>
 /** A definition's JSON without the defaults of these fields. */
 const withoutDefaults = (json: unknown, fields: ReadonlyArray<Field>): unknown => {
   if (Array.isArray(json)) return json.map((item) => withoutDefaults(item, fields))
-  if (!isObject(json)) return json
-  const isRefused = fields.some((field) => isDeepStrictEqual(field[source], json))
+  if (!isObject(json) || isJsonNumber(json)) return json
+  const isRefused = fields.some((field) => isDeepStrictEqual(field[source], withPlainNumbers(json)))
   const entries = Object.entries(json).filter(([key]) => !isRefused || key !== "default")
   return Object.fromEntries(entries.map(([key, value]) => [key, withoutDefaults(value, fields)]))
 }
@@ -89,7 +96,9 @@ class Module {
     if (this.isPlain && format === "JSON") mismatch("--plain is for Avro; for JSON, use Codec.standard or Codec.auto")
     const { blocks, code } = this.isPlain ? plainTypesOf(type, this.identifiers) : this.schemasOf(type, format)
     const refused = format === "AVRO" ? withRefusedDefaults(type, !this.isOfTopic) : []
-    const json = withoutDefaults(parseDefinition(data), refused.map(({ field }) => field))
+    // A codec that registers the default `0` in place of `0.0` would add a version to its topic.
+    const given = parseDefinition(data, this.isOfTopic ? parseJson : parseJsonKeepingNumbers)
+    const json = withoutDefaults(given, refused.map(({ field }) => field))
     const note = refused.length === 0 ? [] : commentOf(
       `Left out, because they don't fit their types: the defaults of ${refused.map(({ path }) => path).join(", ")}.`
     )

@@ -1,7 +1,7 @@
 /**
  * A definition's names and texts as TypeScript. Whoever wrote the definition can't put code into the result.
  */
-import { isObject } from "../../Codec/plainData.ts"
+import { isJsonNumber, isObject } from "../../Codec/plainData.ts"
 import * as Errors from "../output/errors.ts"
 
 /** Characters that end a line, move a cursor, change the direction of text, or are no characters. */
@@ -44,6 +44,7 @@ export const listOf = (open: string, items: ReadonlyArray<string>, close: string
 export const literalOf = (json: unknown, used: number, depth = 0): string => {
   if (typeof json === "string") return quoted(json)
   if (typeof json === "bigint") return `${json}n`
+  if (isJsonNumber(json)) return `(JSON as any).rawJSON(${quoted(json.rawJSON)})`
   const inner = 2 * depth + 3
   if (Array.isArray(json)) return listOf("[", json.map((item) => literalOf(item, inner, depth + 1)), "]", used)
   // JSON has no infinite number, and Avro takes its name.
@@ -57,7 +58,7 @@ export const literalOf = (json: unknown, used: number, depth = 0): string => {
 /** Identifiers that a generated type must not take: those that the module uses, and common globals. */
 const reserved = [
   ...["Schema", "Codec", "Topic", "BigDecimal", "Array", "ReadonlyArray", "Date", "Uint8Array", "Buffer"],
-  ...["Object", "Promise", "NaN", "Infinity", "__proto__", "__esModule"]
+  ...["Object", "Promise", "JSON", "NaN", "Infinity", "__proto__", "__esModule"]
 ]
 
 /** Gives each type an identifier of its own. A capital letter keeps it apart from keywords and the module's constants. */

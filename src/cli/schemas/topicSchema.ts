@@ -4,7 +4,7 @@
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import { problemOf } from "../../Codec/mismatch.ts"
-import { isObject } from "../../Codec/plainData.ts"
+import { isObject, parseJsonKeepingNumbers } from "../../Codec/plainData.ts"
 import { readHistory } from "../../Producer/topicDefinition.ts"
 import { readJson } from "../input/json.ts"
 import type { Copy } from "../messages/copies.ts"
@@ -33,7 +33,9 @@ export const warnOfRawBytes = Effect.fnUntraced(function*(topic: string) {
   }
 }, (warning) => Effect.ignore(warning))
 
-const parse = (bytes: Uint8Array) => Effect.fromResult(readJson(bytes))
+/** Numbers keep their spelling, which holds the digits of a decimal, and tells the seconds of Java's `Instant` from a count. */
+const parse = (bytes: Uint8Array) =>
+  Effect.map(Effect.fromResult(readJson(bytes)), ({ text }) => ({ text, value: parseJsonKeepingNumbers(text) }))
 
 /**
  * Makes the functions that encode JSON input with the topic's latest schema. They fail with a sentence that says what is
@@ -59,7 +61,7 @@ export const makeEncoder = Effect.fnUntraced(function*(topic: string) {
     setsKey: codec.encodeKey !== undefined,
     ofValue: (bytes: Uint8Array): Effect.Effect<Copy, string> =>
       Effect.flatMap(parse(bytes), ({ text, value }) =>
-        // Send JSON text unchanged. Parsing and writing it again would change the digits of a decimal.
+        // Send JSON text unchanged.
         schema.type === "JSON"
           ? Effect.as(encode(value, {}), { payload: Buffer.from(text), schema, fields: {} })
           : encode(value, {})),

@@ -3,6 +3,8 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Schema } from "effect"
 import { z } from "zod"
 import * as Codec from "../../../src/Codec.ts"
+import { jsonNumber } from "../../../src/Codec/plainData.ts"
+import { rulesOf } from "../../../src/Codec/registry/topicRules.ts"
 import * as TopicSchema from "../../../src/TopicSchema.ts"
 import { decode, definitionText, encode, recordOf } from "../golden.ts"
 
@@ -44,6 +46,14 @@ describe.each(makers)("%s", (_, make) => {
     for (const name of [undefined, "Color", "Other"]) {
       assert.throws(() => make(list, name), /list of types.*the option name.*geo\.Address, shop\.Order$/)
     }
+  })
+
+  it("keeps the spelling of the numbers in a list, because a broker takes 0.0 and 0 for different defaults", () => {
+    const fields = ["0.0", "1e3", "-0.0", "0.10000000000000000001"]
+      .map((number, i) => `,{"name":"n${i}","type":"double","default":${number}}`).join("")
+    const record = JSON.stringify(orderOf(address)).replace(`"geo.Address"}]`, `"geo.Address"}${fields}]`)
+    assert.include(record, fields)
+    assert.strictEqual(definitionText(make(`[${record}]`, "Order").schemaInfo), record)
   })
 
   const schema = JSON.stringify(orderOf(address))
@@ -112,6 +122,29 @@ describe("a record of a list", () => {
     assert.throws(() => TopicSchema.checkDefinitions(guest, [list]), "shop.Order")
     assert.isTrue(TopicSchema.checkDefinitions(guest, [list], { name: "Order" }).canWrite)
     assert.throws(() => TopicSchema.checkDefinitions(guest, [{ type: "AVRO", schema: "{}" }]), "its field schema")
+  })
+})
+
+describe("a definition's text", () => {
+  it("keeps the spelling of its numbers when a time takes the topic's unit", () => {
+    const ratio = { type: "record", name: "Ratio", fields: [{ name: "n", type: "double", default: jsonNumber("0.0") }] }
+    const Timed = Struct({ at: Schema.Date, ratio: Struct({ n: Schema.Number }).annotate({ avro: ratio }) })
+    const [own, stored] = [Codec.avro(Timed), Codec.avro(Timed, { jsr310: true }).schemaInfo!]
+    assert.include(definitionText(stored), `"default":0.0`)
+    assert.strictEqual(definitionText(rulesOf(own)!.inUnitsOf!(stored).schemaInfo), definitionText(stored))
+  })
+
+  it.each<[string, object]>([
+    ["enum", { symbols: ["A"] }],
+    ["array", { items: "int" }],
+    ["map", { values: "int" }],
+    ["fixed", { size: 2 }],
+    ["record", { fields: [] }]
+  ])("is told to nest the type %s", (kind, parts) => {
+    const example = new RegExp(`x: the type ${kind} must be nested.*"type": "${kind}".*"${Object.keys(parts)[0]}"`)
+    for (const type of [kind, ["null", kind]]) {
+      assert.throws(() => Codec.avro({ ...recordOf({}), fields: [{ name: "x", type, ...parts }] }), example)
+    }
   })
 })
 

@@ -4,14 +4,15 @@ import { Effect } from "effect"
 import { formatValue } from "../../../src/cli/messages/printer.ts"
 import { jsonCodecOf } from "../../../src/cli/schemas/jsonValue.ts"
 import * as Codec from "../../../src/Codec.ts"
-import { parseJson } from "../../../src/Codec/plainData.ts"
-import { caseOf, cases, fromHex, recordOf, whyNotEncoded } from "../../Codec/golden.ts"
+import { parseJsonKeepingNumbers } from "../../../src/Codec/plainData.ts"
+import { caseOf, cases, fromHex, recordOf, whyNotEncoded, writerOf } from "../../Codec/golden.ts"
+import { AllSchema } from "../../fixtures/schemas/all_pb.js"
 
 const shown = (bytes: Uint8Array | null, schema: Codec.SchemaInfo, key?: Uint8Array | null) =>
   formatValue(Effect.runSync(Codec.auto.decode(bytes, { schema, key })).value)
 
 const throughSchema = (text: string, schema: Codec.SchemaInfo) => {
-  const [codec, value] = [jsonCodecOf(schema), parseJson(text)]
+  const [codec, value] = [jsonCodecOf(schema), parseJsonKeepingNumbers(text)]
   return shown(Effect.runSync(codec.encode(value)), schema, codec.encodeKey && Effect.runSync(codec.encodeKey(value)))
 }
 
@@ -62,6 +63,24 @@ describe("a JSON value", () => {
     [native, `{"color":"PINK"}`, /color: expected a symbol/],
     [native, `{"stock":{"x":1.5}}`, /stock.value: expected a whole number/]
   ])("that doesn't fit is refused with its place: %#", (schema, text, why) => {
-    assert.match(whyNotEncoded(jsonCodecOf(schema), parseJson(text)), why)
+    assert.match(whyNotEncoded(jsonCodecOf(schema), parseJsonKeepingNumbers(text)), why)
+  })
+})
+
+describe("the numbers of a JSON value", () => {
+  const json = writerOf(recordOf({ sum: "double", at: { type: "long", logicalType: "timestamp-micros" } }), "JSON")
+  const text = `{"sum":12345678901234567.89,"at":1700000000.000000000}`
+  const sent = (schema: Codec.SchemaInfo, text: string) =>
+    Buffer.from(Effect.runSync(jsonCodecOf(schema).encode(parseJsonKeepingNumbers(text)))!).toString()
+
+  it("keep their digits in JSON, also in a pair", () => {
+    assert.strictEqual(sent(json, text), text)
+    const pair = Codec.keyValue(Codec.int32, { ...Codec.bytes, schemaInfo: json }).schemaInfo!
+    assert.include(sent(pair, `{"key":1.0,"value":${text}}`), text)
+  })
+
+  it("are refused if a Protobuf float would make them infinite", () => {
+    const codec = jsonCodecOf(Codec.protobufNative(AllSchema).schemaInfo)
+    assert.match(whyNotEncoded(codec, { f: 1e300 }), /f: 1e\+300 is out of the range of float/)
   })
 })

@@ -1,6 +1,7 @@
 /** `produce` sends nothing that the topic's readers would take for other values. */
 import { assert, it } from "@effect/vitest"
 import * as Effect from "effect/Effect"
+import * as Codec from "../../../src/Codec.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { recordOf, writerOf } from "../../Codec/golden.ts"
 import { storeVersions } from "../../Codec/topics.ts"
@@ -45,4 +46,15 @@ it.live("bytes are refused on an Avro topic, and not on a JSON topic", () =>
     assertFailure(yield* avro.produce("-m", `{"total":5}`), 1, /nothing was sent: .*AVRO.*--encode/)
     assert.isEmpty(yield* avro.read)
     assert.strictEqual((yield* json.produce("-m", `{"total":5}`)).code, 0)
+  }))
+
+it.live("--encode keeps the digits of the JSON in a pair", () =>
+  Effect.gen(function*() {
+    const broker = yield* TestBroker.make()
+    const value = { ...Codec.bytes, schemaInfo: writerOf(recordOf({ sum: "double" }), "JSON") }
+    storeVersions(broker, name, [Codec.keyValue(Codec.string, value).schemaInfo!])
+    const [url, json] = [["--url", broker.serviceUrl], `{"sum":12345678901234567.89}`]
+    yield* runOk(["produce", name, ...url, "--encode", "-m", `{"key":"k","value":${json}}`])
+    const [line] = jsonLines(yield* runOk(["read", name, "--json", ...url]))
+    assert.include(line.text ?? atob(line.base64), json)
   }))
