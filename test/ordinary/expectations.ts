@@ -54,7 +54,7 @@ export const bounds: ReadonlyArray<Bound> = [
   { cells: without(disconnected, warned), atMost: onlyWarnings("not_connected") },
   { cells: cellsOf(withLongJobs, ["none"]), atMost: onlyWarnings() },
   { cells: cellsOf(["largeBesideIdle"]), atMost: onlyWarnings("many_metric_series") },
-  { cells, atMost: { subscription_skipped: 0, subscription_replayed: 0, internal_error: 0 } },
+  { cells, atMost: { subscription_skipped: 0, subscription_replayed: 0, nothing_acknowledged: 0, internal_error: 0 } },
   // In three calm minutes, a consumer asks three questions for each topic.
   { cells: cellsOf(["plain", "timedProjector"], ["trickle"]), atMost: { calmRequests: 3 } },
   { cells: ["iterating/trickle"], atMost: { calmRequests: 2 * 3 } },
@@ -62,9 +62,7 @@ export const bounds: ReadonlyArray<Bound> = [
 ]
 
 /** Whoever mends one of these faults deletes its entry. */
-export const expectedFailures: ReadonlyArray<ExpectedFailure> = [
-  { name: "each message of a trickle causes questions", cells: cellsIn("trickle"), counts: ["calmRequests"] }
-]
+export const expectedFailures: ReadonlyArray<ExpectedFailure> = []
 
 const upgradeStep = "Pass the signal on"
 
