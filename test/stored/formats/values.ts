@@ -66,6 +66,13 @@ const Times = Schema.Struct({ at: Schema.Date, count: Schema.DateFromMillis })
 const times = [{ at, count: at }, { at: new Date(-1), count: new Date(-1) }]
 const Standard = z.object({ id: z.string(), currency: z.string().default("EUR"), at: z.coerce.date() })
 
+const Decision = Schema.Struct({
+  it: Schema.Union([
+    Schema.Struct({ id: Schema.String }).annotate({ identifier: "Approved" }),
+    Schema.Struct({ id: Schema.String, reason: Schema.optionalKey(Schema.String) }).annotate({ identifier: "Rejected" })
+  ])
+})
+
 const lastWriterOf = (title: string): Release | undefined =>
   title in refused ? "ba994cd8" : title in upgraded ? "aa04f8c2" : undefined
 
@@ -92,6 +99,17 @@ export const values = {
   "JSON of a nested union": messagesOf("5104725", {
     make: (Codec) => Codec.json(Nested),
     values: [{ it: at }, { it: "text" }, { it: { a: 1 } }, { it: { b: 2 } }]
+  }),
+  "Avro of a value that fits two records": {
+    ...messagesOf("8a2b87d2", {
+      make: (Codec) => Codec.avro(Decision),
+      values: [{ it: { id: "7" } }, { it: { id: "8", reason: "late" } }]
+    }),
+    until: "8a2b87d2" as const
+  },
+  "Java's JSON of a time before 1970": messagesOf("8a2b87d2", {
+    make: (Codec) => Codec.json(Times, { javaForms: true }),
+    values: times
   }),
   "JSON of times": messagesOf("5104725", { make: (Codec) => Codec.json(Times), values: times }),
   "Avro of times": messagesOf("0fbd6d1", { make: (Codec) => Codec.avro(Times), values: times }),
