@@ -21,7 +21,7 @@ import * as JsFallbacks from "./jsFallbacks.ts"
 import * as NativePackages from "./nativePackages.ts"
 import { pulsar } from "./PulsarApiGenerated.js"
 import { maxSmallLz4, packSmallLz4, unpackSmallLz4 } from "./smallLz4.ts"
-import { asThreadPoolJob } from "./threadPool.ts"
+import { Turns } from "./threadPool.ts"
 import { hasSeveralFrames } from "./zstdFrames.ts"
 
 /** The compression algorithms for message payloads. */
@@ -120,22 +120,21 @@ const lz4WithPrefix = (bytes: Uint8Array, uncompressedSize: number): Buffer => {
  */
 const zstdHeader = (bytes: Uint8Array) => ({ pledgedSrcSize: bytes.length })
 
-type Callback = (error: unknown, out: Uint8Array) => void
+/** The result of a function of `node:zlib` that takes a callback. */
+const promised = <A>(call: (done: (error: unknown, result: A) => void) => void): Promise<A> =>
+  new Promise((resolve, reject) => call((error, result) => error ? reject(error) : resolve(result)))
 
-/** One codec. The functions with a callback work on libuv's thread pool. */
+/** One codec. The functions with a promise work on libuv's thread pool. */
 interface Algorithm {
   readonly wire: number
   readonly missing?: () => string | undefined
   readonly compress: (bytes: Uint8Array) => Uint8Array
-  readonly compressAsync: (bytes: Uint8Array, done: Callback) => void
+  readonly compressAsync: (bytes: Uint8Array) => Promise<Uint8Array>
   readonly decompress: (bytes: Uint8Array, size: number) => Uint8Array
-  readonly decompressAsync: (bytes: Uint8Array, size: number, done: Callback) => void
+  readonly decompressAsync: (bytes: Uint8Array, size: number) => Promise<Uint8Array>
   /** Whether a payload that has failed to decompress has a second stream, where the decoder may not say so. */
   readonly hasSeveral?: (bytes: Uint8Array, size: number) => boolean
 }
-
-const report = (out: Promise<Uint8Array>, done: Callback) =>
-  out.then((bytes) => done(null, bytes), (error: unknown) => done(error, new Uint8Array(0)))
 
 /** Decompresses with a native package. The JavaScript fallback has no thread pool, so it always works on this thread. */
 const nativeOr = (
@@ -146,12 +145,8 @@ const nativeOr = (
   missing: () => missingPackage(type),
   decompress: (bytes, size) =>
     nativeWithRoom(type, size)?.uncompressSync(inputOf(bytes, size)) ?? fallback(bytes, size),
-  decompressAsync: (bytes, size, done) => {
-    const codec = nativeWithRoom(type, size)
-    return codec === undefined
-      ? done(null, fallback(bytes, size))
-      : report(codec.uncompress(inputOf(bytes, size)), done)
-  }
+  decompressAsync: async (bytes, size) =>
+    nativeWithRoom(type, size)?.uncompress(inputOf(bytes, size)) ?? fallback(bytes, size)
 })
 
 /** The result of `node:zlib` with the option `info`, which another runtime may ignore. */
@@ -179,21 +174,14 @@ const oneStream = (
       return isTooLarge(error)
     }
   }
+  const onlyOutput = (bytes: Uint8Array, result: Inflated): Uint8Array => {
+    if (hasMore(bytes, result)) throw severalStreams
+    return outputOf(result)
+  }
   return {
-    decompress: (bytes, size) => {
-      const result = inflate(bytes, size)
-      if (hasMore(bytes, result)) throw severalStreams
-      return outputOf(result)
-    },
-    decompressAsync: (bytes, size, done) =>
-      inflateAsync(
-        bytes,
-        size,
-        (error, result) =>
-          error || hasMore(bytes, result)
-            ? done(error ?? severalStreams, new Uint8Array(0))
-            : done(null, outputOf(result))
-      )
+    decompress: (bytes, size) => onlyOutput(bytes, inflate(bytes, size)),
+    decompressAsync: async (bytes, size) =>
+      onlyOutput(bytes, await promised<Inflated>((done) => inflateAsync(bytes, size, done)))
   }
 }
 
@@ -203,9 +191,9 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
   none: {
     wire: pulsar.proto.CompressionType.NONE,
     compress: (bytes) => bytes,
-    compressAsync: (bytes, done) => done(null, bytes),
+    compressAsync: async (bytes) => bytes,
     decompress: (bytes) => bytes,
-    decompressAsync: (bytes, _, done) => done(null, bytes)
+    decompressAsync: async (bytes) => bytes
   },
   lz4: {
     wire: pulsar.proto.CompressionType.LZ4,
@@ -213,8 +201,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
       bytes.length <= maxSmallLz4
         ? packSmallLz4(bytes)
         : native("lz4")!.compressSync(asBuffer(bytes)).subarray(lz4Prefix),
-    compressAsync: (bytes, done) =>
-      report(native("lz4")!.compress(asBuffer(bytes)).then((out) => out.subarray(lz4Prefix)), done),
+    compressAsync: async (bytes) => (await native("lz4")!.compress(asBuffer(bytes))).subarray(lz4Prefix),
     hasSeveral: (bytes, size) => JsFallbacks.endsEarly("lz4", bytes, size),
     ...largeLz4,
     decompress: (bytes, size) =>
@@ -223,7 +210,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
   zlib: {
     wire: pulsar.proto.CompressionType.ZLIB,
     compress: (bytes) => zlib.deflateSync(bytes),
-    compressAsync: (bytes, done) => zlib.deflate(bytes, done),
+    compressAsync: (bytes) => promised<Buffer>((done) => zlib.deflate(bytes, done)),
     ...oneStream(
       (bytes, size) => zlib.inflateSync(bytes, zlibOptions(bytes, size)),
       (bytes, size, done) => zlib.inflate(bytes, zlibOptions(bytes, size), done)
@@ -236,7 +223,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
         ? undefined
         : `this package needs Node.js 26 or newer, and runs on ${process.version}, which has no Zstandard`,
     compress: (bytes) => zlib.zstdCompressSync(bytes, zstdHeader(bytes)),
-    compressAsync: (bytes, done) => zlib.zstdCompress(bytes, zstdHeader(bytes), done),
+    compressAsync: (bytes) => promised<Buffer>((done) => zlib.zstdCompress(bytes, zstdHeader(bytes), done)),
     hasSeveral: hasSeveralFrames,
     ...oneStream(
       (bytes, size) => zlib.zstdDecompressSync(bytes, zstdOptions(bytes, size)),
@@ -246,7 +233,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
   snappy: {
     wire: pulsar.proto.CompressionType.SNAPPY,
     compress: (bytes) => native("snappy")!.compressSync(asBuffer(bytes)),
-    compressAsync: (bytes, done) => report(native("snappy")!.compress(asBuffer(bytes)), done),
+    compressAsync: (bytes) => native("snappy")!.compress(asBuffer(bytes)),
     hasSeveral: (bytes) => JsFallbacks.endsEarly("snappy", bytes, snappySize(bytes) ?? 0),
     ...nativeOr("snappy", asBuffer, JsFallbacks.unpackSnappy)
   }
@@ -265,14 +252,15 @@ export const missing = (type: CompressionType): string | undefined => algorithms
  */
 export const compress = (type: CompressionType, bytes: Uint8Array): Uint8Array => algorithms[type].compress(bytes)
 
+/** Each direction has its own turns, so that a burst of sends doesn't hold up the consumers. */
+const [compressions, decompressions] = [new Turns(), new Turns()]
+
 /**
  * Compresses on libuv's thread pool, for payloads that would block the event loop. The bytes must not change until it
- * is done. An interruption ends only the wait, not the work.
+ * is done. Only a few compressions of the process run at a time.
  */
 export const compressAsync = (type: CompressionType, bytes: Uint8Array): Effect.Effect<Uint8Array> =>
-  Effect.callback<Uint8Array>((resume) => {
-    algorithms[type].compressAsync(bytes, (error, out) => resume(error ? Effect.die(error) : Effect.succeed(out)))
-  }).pipe(asThreadPoolJob)
+  Effect.orDie(compressions.run(() => algorithms[type].compressAsync(bytes)))
 
 /** The largest uncompressed size of a message from any client. Java stores the size in 31 bits. */
 export const largestUncompressedSize = 0x7fff_ffff
@@ -397,19 +385,12 @@ export const decompressAsync = (
     if (Result.isFailure(checked)) return Effect.fail(checked.failure)
     const type = checked.success
     if (type === "none") return Effect.succeed(bytes)
-    return Effect.callback<Uint8Array, CompressionError>((resume) => {
-      const done = (result: Result.Result<Uint8Array, CompressionError>) =>
-        resume(Effect.fromResult(unlessSeveral(type, bytes, uncompressedSize, result)))
-      try {
-        algorithms[type].decompressAsync(
-          bytes,
-          uncompressedSize,
-          (error, out) => done(error ? failed(type, error, uncompressedSize) : sized(out, uncompressedSize))
-        )
-      } catch (error) {
-        done(failed(type, error, uncompressedSize))
-      }
-    }).pipe(asThreadPoolJob)
+    const done = (result: Result.Result<Uint8Array, CompressionError>) =>
+      Effect.fromResult(unlessSeveral(type, bytes, uncompressedSize, result))
+    return Effect.matchEffect(decompressions.run(() => algorithms[type].decompressAsync(bytes, uncompressedSize)), {
+      onSuccess: (out) => done(sized(out, uncompressedSize)),
+      onFailure: (error) => done(failed(type, error, uncompressedSize))
+    })
   })
 
 const fail = (reason: CompressionError["reason"], message: string): Result.Result<never, CompressionError> =>

@@ -10,6 +10,7 @@ import * as Stream from "effect/Stream"
 import { tmpdir } from "node:os"
 import { checkFolder, folderAdvice } from "../../Chunking/namelessFile.ts"
 import { compressStream, type StreamableType } from "../../Protocol/streamCompression.ts"
+import { maxJobsAtOnce } from "../../Protocol/threadPool.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { warnOfStall } from "../../Warnings/stalledStream.ts"
 import { blockBytes, SpoolFile } from "./spoolFile.ts"
@@ -31,6 +32,9 @@ export interface Spooled {
 
 /** How many files are compressed at once. Node's thread pool has four threads, and reads and writes the files too. */
 const maxCompressions = 3
+
+/** The turns of the streams that fit into memory. They are short, so they don't wait behind files, and all producers share them. */
+const smallCompressions = Semaphore.makeUnsafe(maxJobsAtOnce)
 
 const unusableFolder: ReadonlySet<unknown> = new Set(["EROFS", "EACCES", "EPERM", "ENOENT", "ENOTDIR"])
 const fullDisk: ReadonlySet<unknown> = new Set(["ENOSPC", "EDQUOT", "EFBIG"])
@@ -127,7 +131,7 @@ export class Spool {
   /** Replaces the bytes by a compressed copy. Without room for that copy they stay as they are, which saves the upload. */
   compress(plain: Spooled, type: StreamableType, topic: string): Effect.Effect<Spooled, never, Scope.Scope> {
     const copy = this.keep(compressStream(type, plain.bytes, plain.length, (cause) => cause), topic)
-    return (plain.length <= blockBytes ? copy : this.compressions.withPermit(copy)).pipe(
+    return (plain.length <= blockBytes ? smallCompressions : this.compressions).withPermit(copy).pipe(
       Effect.tap(plain.free),
       Effect.orElseSucceed(() => plain)
     )
