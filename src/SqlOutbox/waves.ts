@@ -43,7 +43,8 @@ export const endOfWave = (
       payloadBytes < limits.maxBytes && allBytes <= maxBytesWithMetadata
     if (key === undefined) continue
     if (keys.has(key) && !isOneBatch) return end
-    keys.add(key)
+    // Later messages overtake a delayed one anyway, so none waits for its receipt.
+    if (options.deliverAt === undefined) keys.add(key)
   }
   return messages.length
 }

@@ -38,7 +38,8 @@ describe("the waves of a round", () => {
     ["another key's chunked row ends the batch", [a, row("b", 51), a], [2, 1]],
     ["another schema ends the batch", [a, { ...b, schema: Codec.string.schemaInfo }, a], [2, 1]],
     ["a row for other clusters ends the batch", [a, row("b", 1, { replicateTo: ["c"] }), a], [2, 1]],
-    ["a delayed row ends the batch", [a, delayed(1), a], [1, 1, 1]],
+    ["a delayed row waits for an ordinary one, but no row waits for it", [a, delayed(1), delayed(2), a], [1, 3]],
+    ["another key's delayed row ends the batch", [b, delayed(1), b], [2, 1]],
     ["the ordering key counts in place of the key", [ordered("a"), ordered("b")], [1, 1]]
   ])("%s", (_, rows, sizes) => assert.deepStrictEqual(sizesOf(rows), sizes))
 
