@@ -2,7 +2,6 @@
  * Runs this package's statements on a client of `pg`: without the application's type parsers, and one at a time.
  */
 import { Buffer } from "node:buffer"
-import { isDeepStrictEqual } from "node:util"
 import { startStatement } from "./foreignTransaction.ts"
 
 type Result = { readonly rows: Array<any>; readonly command?: string }
@@ -35,53 +34,25 @@ const asHex = {
   }
 }
 
-const unescaped = (_: string, code: string) => code === "\\" ? code : String.fromCharCode(Number.parseInt(code, 8))
+const textOid = 25
+const sample = " A text "
 
-/** Reads both forms of PostgreSQL's setting `bytea_output`. */
-const bytesOf = (text: string): Buffer =>
-  text.startsWith("\\x")
-    ? Buffer.from(text.slice(2), "hex")
-    : Buffer.from(text.replace(/\\(\\|\d{3})/g, unescaped), "latin1")
-
-const oids = { none: 0, boolean: 16, bytea: 17, smallint: 21, int: 23, text: 25, float8: 701 }
-
-/** The types that the statements of the outbox and the inbox give, beside text. */
-const parsers: Readonly<Record<number, (text: string) => unknown>> = {
-  [oids.boolean]: (text) => text === "t",
-  [oids.bytea]: bytesOf,
-  [oids.smallint]: Number,
-  [oids.int]: Number,
-  [oids.float8]: Number
-}
-
-const samples: Readonly<Record<string, string>> = { [oids.boolean]: "t", [oids.bytea]: "\\x00" }
-
-/** Each statement asks for the application's parsers, which may change at any time. One that has passed is not tried again. */
-const checks = Object.entries(parsers).map(([oid, parse]) => {
-  const sample = samples[oid] ?? "1"
-  let passed = parse
-  return (db: PgClient): boolean => {
-    const parser = db.getTypeParser(Number(oid), "text")
-    if (parser !== passed && !isDeepStrictEqual(parser(sample), parse(sample))) return false
-    passed = parser
-    return true
-  }
-})
-
-const hasUsualParsers = (db: PgClient): boolean => {
+/** Whether the application leaves texts as they are. Each statement asks, because its parsers may change at any time. */
+const keepsTexts = (db: PgClient): boolean => {
   try {
-    return db.getTypeParser(oids.text, "text") === db.getTypeParser(oids.none, "text") &&
-      checks.every((check) => check(db))
+    return db.getTypeParser(textOid, "text")(sample) === sample
   } catch {
     return false
   }
 }
 
-/** The statement goes as plain text where it can, because the application's wrapper around `query` may take nothing else. */
+/**
+ * The results are texts that no usual parser changes (`texts.ts`), and the JavaScript client is kept from any other too. The statement goes
+ * as plain text where it can, because the application's wrapper around `query` may take nothing else.
+ */
 export const queryWithOwnParsers = (db: PgClient, text: string, values: unknown): Promise<Result> => {
-  if (hasUsualParsers(db)) return db.query(text, values)
-  const getTypeParser = (oid: number, format: string) =>
-    format === "binary" ? db.getTypeParser(oid, format) : parsers[oid] ?? String
+  if (keepsTexts(db)) return db.query(text, values)
+  const getTypeParser = (oid: number, format: string) => format === "binary" ? db.getTypeParser(oid, format) : String
   return db.query({ text, types: { getTypeParser } }, values)
 }
 

@@ -5,11 +5,11 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { SqlError } from "effect/sql/SqlError"
-import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
 import { guardedStatement } from "../Sql/foreignTransaction.ts"
 import { type Layout, notDeleted, refusal } from "../Sql/table.ts"
+import { asHex, bytesOf } from "../Sql/texts.ts"
 
 export const layout: Layout = {
   module: "SqlInbox",
@@ -46,7 +46,7 @@ export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
     "values",
     2,
     (isOpen) => `INSERT INTO ${table} (name, id) SELECT $1::text, id FROM ${givenIds} AS id WHERE ${isOpen}
-    ON CONFLICT (name, id) DO NOTHING RETURNING 'x' || encode(convert_to(id, 'UTF8'), 'hex') AS id`
+    ON CONFLICT (name, id) DO NOTHING RETURNING ${asHex("convert_to(id, 'UTF8')")} AS id`
   )
   // It is a SELECT, because TypeORM gives the result of a DELETE in another form.
   const remove = guardedStatement(sql, "valuesUnprepared", 2, (isOpen) => `WITH deleted AS (
@@ -59,7 +59,7 @@ export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
       Effect.flatMap(insert([name, JSON.stringify([...asked].sort())]), (rows) => {
         const fresh = new Set<string>()
         for (const row of rows) {
-          const id = Buffer.from(String(row[0]).slice(1), "hex").toString()
+          const id = bytesOf(String(row[0])).toString()
           if (!asked.has(id)) {
             return refusal(
               `${table} has returned an id that the inbox didn't insert; look for a trigger or a parser that changes it`

@@ -11,6 +11,7 @@ import * as Scope from "effect/Scope"
 import type { SqlClient } from "effect/sql/SqlClient"
 import { setTimeout } from "node:timers/promises"
 import { outsideTransaction, pauseAfter, within, withoutSpans } from "../Sql/backgroundQuery.ts"
+import { isTrue } from "../Sql/texts.ts"
 
 /** On another server, or after a restart or a failover, a transaction's id may belong to another transaction. */
 const server = "(1000 * extract(epoch FROM pg_postmaster_start_time()))::bigint::text"
@@ -35,12 +36,13 @@ export const watchRollbacks = Effect.fnUntraced(function*(sql: SqlClient) {
     // `txid_status` fails for an id that this server has yet to give out.
     const outcomes = yield* within(limit)(
       sql`
-      SELECT name, split_part(name, '@', 2) = ${sql.literal(server)} AS same,
+      SELECT name, (split_part(name, '@', 2) = ${sql.literal(server)})::text AS same,
         CASE WHEN id < txid_snapshot_xmax(txid_current_snapshot()) THEN txid_status(id) ELSE 'in progress' END AS status
       FROM unnest(string_to_array(${[...pending.keys()].join()}::text, ',')) AS name,
         CAST(split_part(name, '@', 1) AS bigint) AS id`.valuesUnprepared
     )
-    for (const [name, isSameServer, status] of outcomes as ReadonlyArray<readonly [string, boolean, string | null]>) {
+    for (const [name, same, status] of outcomes as ReadonlyArray<readonly [string, string, string | null]>) {
+      const isSameServer = isTrue(same)
       if (isSameServer && status === "in progress") continue
       if (status === "aborted") yield* Effect.forEach(pending.get(name) ?? [], (report) => report(isSameServer))
       pending.delete(name)

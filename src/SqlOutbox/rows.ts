@@ -2,7 +2,7 @@
  * The SQL statements on the rows of one topic.
  *
  * There is no cursor. Ids are not in commit order, so each search begins at the lowest id, and a round deletes only rows
- * that it has read.
+ * that it has read. All results are texts, for the reason in `Sql/texts.ts`.
  */
 import * as Arr from "effect/Array"
 import * as Duration from "effect/Duration"
@@ -13,6 +13,7 @@ import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
 import { guardedStatement, notInTransaction } from "../Sql/foreignTransaction.ts"
 import { notDeleted, refusal } from "../Sql/table.ts"
+import { asHex, asText, bytesOf, isTrue, textOf } from "../Sql/texts.ts"
 import { transactionName } from "./rollbacks.ts"
 import type { Row } from "./row.ts"
 
@@ -33,11 +34,13 @@ export interface Count {
   readonly dead: number
 }
 
-/** A row as a statement gives it. If its `size` is above that statement's limit, its large columns are null. */
-type Sized<A> = A & { readonly size: number }
+/** A row as a statement gives it. If it is above that statement's limit, its large columns are null, and so its `options` too. */
+type Given<Always extends string, Large extends string> = Record<Always, string> & Record<Large, string | null>
+
+const pidOf = (result: string | null): number | null => result === null ? null : Number(result)
 
 const bytesPerRound = 16 * 1024 * 1024
-/** The driver refuses a result row above 16 MiB, so a larger row is read in pieces of each column. */
+/** The driver refuses a result row above 16 MiB, and hex doubles the size, so a larger row is read in pieces of each column. */
 const pieceBytes = 4 * 1024 * 1024
 /** A list reads larger options one row at a time, so that it never holds many of them. */
 const listedBytes = 16 * 1024
@@ -73,7 +76,7 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
   const from = sql.literal(table)
   const oid = sql`${table}::text::regclass::oid`
   const lockKey = sql`${oid}::int, ${createHash("sha256").update(topic).digest().readInt32BE()}::int`
-  const ageMillisOf = (time: string) => sql.literal(`(1000 * extract(epoch FROM clock_timestamp() - ${time}))::float8`)
+  const ageMillisOf = (time: string) => sql.literal(`(1000 * extract(epoch FROM clock_timestamp() - ${time}))::text`)
 
   /** The ids must be sorted. Their bounds keep the scan short, whichever plan PostgreSQL chooses. */
   const isAmong = (ids: ReadonlyArray<string>) =>
@@ -81,23 +84,29 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
 
   /** Reads a column of any size. Null if the column is, or if the row has gone. */
   const readColumn = (id: string, column: "options" | "schema" | "payload") => {
-    const bytes = sql.literal(column === "payload" ? column : `convert_to(${column}, 'UTF8')`)
+    const source = column === "payload" ? column : `convert_to(${column}, 'UTF8')`
+    const [bytes, piece] = [source, asHex(`substring(${source} FROM start FOR ${pieceBytes})`)].map((it) =>
+      sql.literal(it)
+    )
     return Effect.map(
-      sql<{ piece: Uint8Array }>`
-        SELECT substring(${bytes} FROM start FOR ${pieceBytes}::int) AS piece
+      sql<{ piece: string }>`
+        SELECT ${piece} AS piece
         FROM ${from}, generate_series(1, octet_length(${bytes}) + 1, ${pieceBytes}::int) AS start
         WHERE topic = ${topic} AND id = ${id}::bigint ORDER BY start`.unprepared,
-      (pieces) => pieces.length === 0 ? null : Buffer.concat(pieces.map(({ piece }) => piece))
+      (pieces) => pieces.length === 0 ? null : Buffer.concat(pieces.map(({ piece }) => bytesOf(piece)))
     )
   }
   const readText = (id: string, column: "options" | "schema") =>
     Effect.map(readColumn(id, column), (bytes) => bytes?.toString() ?? null)
 
-  const whole = Effect.fnUntraced(function*({ format, id }: Pick<StoredRow, "format" | "id">) {
+  const whole = Effect.fnUntraced(function*(id: string, format: number) {
     const [options, schema] = [yield* readText(id, "options"), yield* readText(id, "schema")]
     const row: StoredRow = { id, format, options: options ?? "", schema, payload: yield* readColumn(id, "payload") }
     return row
   })
+
+  /** A column in its form as a result, unless the row's `size` is above the limit. */
+  const upTo = (limit: number, result: string) => sql.literal(`CASE WHEN size <= ${limit} THEN ${result} END`)
 
   /** The server ends the transaction, and frees its lock, if the client sends nothing or reads nothing for this long. */
   const endsAfter = (limit: Duration.Duration) => {
@@ -143,7 +152,7 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
         : Effect.succeed(visible === "some")
   )
 
-  const isReadOnly = sql`current_setting('transaction_read_only')::boolean AS readonly`
+  const isReadOnly = sql`current_setting('transaction_read_only')::boolean::text AS readonly`
   const refuseReadOnly = (who: string) =>
     refusal(`the database is read-only, so no row can be deleted; connect ${who} to the primary`)
 
@@ -175,39 +184,38 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
      * Fails where a relay can't work, even if it sees no rows.
      */
     tryLock: Effect.fnUntraced(function*(limit: Duration.Duration) {
-      const [{ locked, readonly, secured, triggers }] = yield* sql<Record<string, boolean>>`
-        SELECT pg_try_advisory_xact_lock(${lockKey}) AS locked, ${endsAfter(limit)}, ${sql.literal(inIndexOrder)},
-          ${isReadOnly}, row_security_active(oid) AS secured,
-          relhastriggers OR relhasrules OR relhassubclass AS triggers
+      const [{ locked, readonly, secured, triggers }] = yield* sql<Record<string, string>>`
+        SELECT pg_try_advisory_xact_lock(${lockKey})::text AS locked, ${endsAfter(limit)}, ${sql.literal(inIndexOrder)},
+          ${isReadOnly}, row_security_active(oid)::text AS secured,
+          (relhastriggers OR relhasrules OR relhassubclass)::text AS triggers
         FROM pg_class WHERE oid = ${oid}`.unprepared
-      if (readonly) return yield* refuseReadOnly("the relay")
-      if (secured) yield* mayHideRows
+      if (isTrue(readonly)) return yield* refuseReadOnly("the relay")
+      if (isTrue(secured)) yield* mayHideRows
       // A deferred check would refuse the deletion only at the commit, when the rows are sent.
-      if (locked && triggers) yield* sql`SET CONSTRAINTS ALL IMMEDIATE`.unprepared
-      return locked
+      if (isTrue(locked) && isTrue(triggers)) yield* sql`SET CONSTRAINTS ALL IMMEDIATE`.unprepared
+      return isTrue(locked)
     }),
 
     /** Waits for the relays' lock, and keeps it for the current transaction. */
     lock: Effect.flatMap(
-      sql<{ readonly: boolean }>`SELECT ${isReadOnly} FROM pg_advisory_xact_lock(${lockKey})`.unprepared,
-      ([{ readonly }]) => readonly ? refuseReadOnly("this process") : Effect.void
+      sql<{ readonly: string }>`SELECT ${isReadOnly} FROM pg_advisory_xact_lock(${lockKey})`.unprepared,
+      ([{ readonly }]) => isTrue(readonly) ? refuseReadOnly("this process") : Effect.void
     ),
 
     lockHolder: Effect.map(
-      sql<{ pid: number | null; transaction: string }>`
-        SELECT pid, virtualtransaction AS transaction FROM pg_locks
+      sql<{ pid: string | null; transaction: string }>`
+        SELECT pid::text, virtualtransaction AS transaction FROM pg_locks
         WHERE locktype = 'advisory' AND granted AND objsubid = 2 AND (classid::int, objid::int) = (${lockKey})
           AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`.unprepared,
-      (holders) => holders.at(0)
+      ([holder]) => holder && { ...holder, pid: pidOf(holder.pid) }
     ),
 
     /** The rows with the lowest ids, perhaps `among` some: at most `limit` rows and 16 MiB, but at least one row. */
     oldest: (limit: number, among?: ReadonlyArray<string>) =>
       Effect.flatMap(
-        sql<Sized<StoredRow>>`
-          SELECT id::text, format, size, CASE WHEN size <= ${pieceBytes}::int THEN options END AS options,
-            CASE WHEN size <= ${pieceBytes}::int THEN schema END AS schema,
-            CASE WHEN size <= ${pieceBytes}::int THEN payload END AS payload
+        sql<Given<"id" | "format", "options" | "schema" | "payload">>`
+          SELECT id::text, format::text, ${upTo(pieceBytes, asText("options"))} AS options,
+            ${upTo(pieceBytes, asText("schema"))} AS schema, ${upTo(pieceBytes, asHex("payload"))} AS payload
           FROM (
             SELECT *, sum(size) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total
             FROM (
@@ -219,42 +227,59 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
           ) AS counted
           WHERE total <= ${bytesPerRound}::int OR total = size ORDER BY counted.id`.unprepared,
         (rows) =>
-          rows.every(({ size }) => size <= pieceBytes)
-            ? Effect.succeed<ReadonlyArray<StoredRow>>(rows)
-            : Effect.forEach(rows, (row) => row.size <= pieceBytes ? Effect.succeed<StoredRow>(row) : whole(row))
+          Effect.forEach(
+            rows,
+            ({ format, id, options, payload, schema }) =>
+              options === null ? whole(String(id), Number(format)) : Effect.succeed<StoredRow>({
+                id: String(id),
+                format: Number(format),
+                options: textOf(options),
+                schema: schema === null ? null : textOf(schema),
+                payload: payload === null ? null : bytesOf(payload)
+              })
+          )
       ),
 
     lowestIds: (limit: number) =>
       Effect.map(
         sql<{ ids: string }>`
-          SELECT array_to_string(ARRAY(SELECT id FROM ${from} WHERE topic = ${topic} ORDER BY id LIMIT ${limit}::int), ',') AS ids`
+          SELECT ${sql.literal(asText("array_to_string(ids, ',')"))} AS ids
+          FROM (SELECT ARRAY(SELECT id FROM ${from} WHERE topic = ${topic} ORDER BY id LIMIT ${limit}::int) AS ids) AS lowest`
           .unprepared,
-        ([{ ids }]) => ids === "" ? [] : ids.split(",")
+        ([{ ids }]) => textOf(ids) === "" ? [] : textOf(ids).split(",")
       ),
 
     find: (id: string) =>
       Effect.flatMap(
-        sql<{ format: number }>`SELECT format FROM ${from} WHERE topic = ${topic} AND id = ${id}::bigint`.unprepared,
-        ([row]) => row === undefined ? Effect.undefined : whole({ id, format: row.format })
+        sql<{ format: string }>`SELECT format::text FROM ${from} WHERE topic = ${topic} AND id = ${id}::bigint`
+          .unprepared,
+        ([row]) => row === undefined ? Effect.undefined : whole(id, Number(row.format))
       ),
 
     /** Gives each row after an id to `describe`, in the order of the ids. */
     list: <A>(after: string | undefined, limit: number, describe: (row: RowSummary) => A) =>
       Effect.flatMap(
-        sql<Sized<RowSummary>>`
-          SELECT id::text, format, ${ageMillisOf("created_at")} AS "ageMillis",
-            coalesce(octet_length(payload), 0) AS "payloadBytes", octet_length(options) AS size,
-            CASE WHEN octet_length(options) <= ${listedBytes}::int THEN options END AS options
+        sql<Given<"id" | "format" | "age" | "bytes", "options">>`
+          SELECT id::text, format::text, ${ageMillisOf("created_at")} AS age,
+            coalesce(octet_length(payload), 0)::text AS bytes,
+            CASE WHEN octet_length(options) <= ${listedBytes}::int THEN ${sql.literal(asText("options"))} END AS options
           FROM ${from} AS waiting
           WHERE topic = ${topic} AND ${after === undefined ? sql`true` : sql`id > ${after}::bigint`}
           ORDER BY waiting.id LIMIT ${limit}::int`.unprepared,
         (rows) =>
           Effect.map(
-            Effect.forEach(rows, (row) =>
-              Effect.map(
-                row.size <= listedBytes ? Effect.succeed(row.options) : readText(row.id, "options"),
+            Effect.forEach(rows, ({ age, bytes, format, id, options }) => {
+              const row = {
+                id: String(id),
+                format: Number(format),
+                ageMillis: Number(age),
+                payloadBytes: Number(bytes)
+              }
+              return Effect.map(
+                options === null ? readText(row.id, "options") : Effect.succeed(textOf(options)),
                 (options) => options === null ? [] : [describe({ ...row, options })]
-              )),
+              )
+            }),
             Arr.flatten
           )
       ),
@@ -268,11 +293,11 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
       ),
 
     count: Effect.map(
-      sql<Count>`
-        SELECT count(*)::float8 AS rows, coalesce(${ageMillisOf("min(created_at)")}, 0) AS "ageMillis",
-          pg_stat_get_dead_tuples(${oid})::float8 AS dead
+      sql<Record<"rows" | "age" | "dead", string>>`
+        SELECT count(*)::text AS rows, coalesce(${ageMillisOf("min(created_at)")}, '0') AS age,
+          pg_stat_get_dead_tuples(${oid})::text AS dead
         FROM ${from} WHERE topic = ${topic}`.unprepared,
-      ([count]) => count
+      ([{ age, dead, rows }]): Count => ({ rows: Number(rows), ageMillis: Number(age), dead: Number(dead) })
     ),
 
     /**
@@ -281,9 +306,9 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
      * don't fetch it.
      */
     passedOver: ownTransaction(sql)(Effect.gen(function*() {
-      const [{ pid }] = yield* sql<{ pid: number | null }>`
+      const [{ pid }] = yield* sql<{ pid: string | null }>`
         SELECT ${sql.literal(inIndexOrder)}, (
-          SELECT pid FROM pg_stat_activity, greatest(
+          SELECT pid::text FROM pg_stat_activity, greatest(
             age(backend_xid), CASE WHEN datname IS NULL OR datname = current_database() THEN age(backend_xmin) END
           ) AS kept
           WHERE pid <> pg_backend_pid() AND kept IS NOT NULL ORDER BY kept DESC, backend_xid IS NULL LIMIT 1
@@ -291,7 +316,7 @@ export const makeRows = (sql: SqlClient, table: string, topic: string, home: str
       const first = sql`SELECT id FROM ${from} WHERE topic = ${topic} ORDER BY id LIMIT 1`
       yield* first.unprepared
       const plan = yield* sql`EXPLAIN (ANALYZE, TIMING OFF) ${first}`.valuesUnprepared
-      return { rows: Number(/Heap Fetches: (\d+)/.exec(plan.join())?.[1] ?? 0), pid }
+      return { rows: Number(/Heap Fetches: (\d+)/.exec(plan.join())?.[1] ?? 0), pid: pidOf(pid) }
     }))
   }
 }

@@ -74,6 +74,26 @@ const types = {
     oid !== 25 ? { text } : /^(\[|\d+$)/.test(text) ? JSON.parse(text) : text.trim()
 }
 
+/** Its clients take one statement at a time and only texts as parameters, and ignore a query's `types`, as those of `pg.native` do. */
+const likeNative = (pool: Pool) => ({
+  connect: async () => {
+    const db = await pool.connect()
+    return {
+      query: (config: string | { readonly text: string }, given?: Array<unknown>) => {
+        const text = typeof config === "string" ? config : config.text
+        const values = given?.map((it) =>
+          it instanceof Uint8Array ? String(Buffer.isBuffer(it) ? it : Buffer.from(it)) : it
+        )
+        return db.query({ text, values, queryMode: "extended" } as { text: string })
+      },
+      getTypeParser: db.getTypeParser.bind(db),
+      release: db.release,
+      on: db.on.bind(db),
+      off: db.off.bind(db)
+    }
+  }
+})
+
 besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
   const setUp = async (options: Partial<ClientOptions> = {}, config?: PoolConfig) => {
     const url = await Effect.runPromise(newDatabase(postgres().url))
@@ -367,22 +387,7 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
 
   it("both work with a client that takes one statement and only texts, as that of pg.native does", async () => {
     const { client, count, outbox, pool, subscribe } = await setUp()
-    const connect = async () => {
-      const db = await pool.connect()
-      return {
-        query: (text: string, given?: Array<unknown>) => {
-          const values = given?.map((it) =>
-            it instanceof Uint8Array ? String(Buffer.isBuffer(it) ? it : Buffer.from(it)) : it
-          )
-          return db.query({ text, values, queryMode: "extended" } as { text: string })
-        },
-        getTypeParser: db.getTypeParser.bind(db),
-        release: db.release,
-        on: db.on.bind(db),
-        off: db.off.bind(db)
-      }
-    }
-    const inbox = await client.createInbox({ pool: { connect }, name: "native" })
+    const inbox = await client.createInbox({ pool: likeNative(pool), name: "native" })
     const handle = inbox.once((_, { db }) => db.query(write))
     for (const id of ["1", "1", "2"]) await handle(withId(id), context)
     const caught = inbox.once((_, { db }) => Promise.resolve(db.query("SELECT 1 / 0")).catch(() => {}))
@@ -392,6 +397,47 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     await inbox.once((_, { db }) => outbox.send(db, value))(withId("4"), context)
     void outbox.relay()
     assert.strictEqual((await consumer.receive()).value, value)
+  })
+
+  it("no call of an outbox depends on the type parsers of a client like that of pg.native", async () => {
+    const { client, codes, pool, subscribe, topic } = await setUp({}, { types })
+    const outbox = await client.createOutbox({ pool: likeNative(pool), topic })
+    const large = "é".repeat(2_200_000)
+    const values = ["[1]", " a ", "", "removed", large]
+    for (const value of values) await libraries.pg(pool).transact((tx) => outbox.send(tx, value, { key: "k" }))
+    const waiting = await outbox.waiting()
+    assert.deepStrictEqual(
+      waiting.map(({ id, key, payloadBytes, reason }) => [id, key, payloadBytes, reason]),
+      values.map((value, index) => [String(index + 1), "k", Buffer.byteLength(value), undefined])
+    )
+    assert.strictEqual((await outbox.backlog()).rows, 5)
+    const { format, id, payload } = (await outbox.remove("4"))!
+    assert.deepStrictEqual([format, id, Buffer.from(payload!).toString()], [1, "4", "removed"])
+
+    const consumer = await subscribe()
+    void outbox.relay()
+    for (const value of ["[1]", " a ", "", large]) assert.isTrue((await consumer.receive()).value === value)
+    await vi.waitUntil(async () => (await outbox.backlog()).rows === 0, 60_000)
+    assert.isEmpty(codes.filter(Boolean))
+  })
+
+  it("300 delayed rows of one key take one trip to the broker", async () => {
+    const { client, count, outbox, pool, topic } = await setUp()
+    await libraries.pg(pool).transact(async (tx) => {
+      for (let i = 0; i < 300; i++) await outbox.send(tx, "reminder", { key: "k", deliverAfter: "1 hour" })
+    })
+    // The relay deletes a wave's rows just before it sends them.
+    let waves = 0
+    const counted = new Pool(pool.options).on("connect", (db) => {
+      const query = db.query.bind(db) as Queryable["query"]
+      Object.assign(db, {
+        query: (text: string, values: []) => (waves += Number(text.startsWith("DELETE")), query(text, values))
+      })
+    })
+    onTestFinished(() => client.close().then(() => counted.end()))
+    void (await client.createOutbox({ pool: counted, topic })).relay()
+    await vi.waitUntil(async () => await count("pulsar_outbox") === 0, 60_000)
+    assert.strictEqual(waves, 1)
   })
 
   it("polls are hidden from an instrumented driver, and the application's calls are not", async () => {
