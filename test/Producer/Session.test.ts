@@ -230,14 +230,15 @@ const histories =
           for (const size of step.sizes) sendSingly(size, step.again)
           break
         case "sendLarge":
-          if (session.entries.checkSize(step.size, undefined) === undefined) {
-            send([{ payload: filled(step.size), fields: undefined, alone: step.size }])
+          const alone = { payload: filled(step.size), fields: undefined, alone: step.size }
+          if (session.entries.checkSize(step.size, alone) === undefined) {
+            send([alone])
           }
           break
         case "sendStream": {
           const source = new ByteStreamSource(step.length)
           const streamed = { payload: filled(0), fields: undefined, alone: step.length, source }
-          if (session.entries.checkSize(step.length, undefined, streamed) === undefined) {
+          if (session.entries.checkSize(step.length, streamed) === undefined) {
             sources.push(source)
             send([streamed])
           }

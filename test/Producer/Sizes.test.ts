@@ -53,6 +53,15 @@ describe("Producer: sizes without chunks", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
+  it.effect("the error for a compressed value that is too large gives both sizes", () =>
+    Effect.gen(function*() {
+      const { producer } = yield* start({ broker: { maxMessageSize: 100_000 } })
+      const value = Buffer.concat([noise(200_000), new Uint8Array(300_000)])
+      const { reason } = yield* Effect.flip((yield* producer({ topic: bytesTopic, compression: "zlib" })).send(value))
+      assert(reason._tag === "MessageTooLargeError")
+      assert.include(reason.message, `a payload of 500000 bytes, ${reason.size} when compressed, is over the limit`)
+    }))
+
   it.effect("the key and properties count towards the size limit, and an oversized message doesn't close the connection", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { maxMessageSize: 1024 * 1024 } })

@@ -191,7 +191,9 @@ const explain = (error: PulsarError.PulsarError, it: Circumstances): string => {
           `use another --subscription, or start all its consumers with --type key_shared or --type failover, which keep the order`
         : `another producer is connected to ${topic}: ${reason.message}`
     case "MessageTooLargeError":
-      return `a message of ${reason.size} bytes is over the limit of ${reason.limit} bytes; ${
+      return `a message of ${
+        bothSizes.exec(reason.message)?.[0] ?? `${reason.size} bytes`
+      } is over the limit of ${reason.limit} bytes; ${
         !TopicName.isPersistent(topic)
           ? "use a persistent topic, which allows chunking"
           : "use --sending auto (or chunk)"
@@ -204,6 +206,9 @@ const explain = (error: PulsarError.PulsarError, it: Circumstances): string => {
       return withFlagAdvice(error.message)
   }
 }
+
+/** The producer's words for a payload that it has compressed. */
+const bothSizes = /\d+ bytes, \d+ when compressed,/
 
 const prefixHint = ({ command, isAdmin }: Circumstances): string =>
   isAdmin || command === "produce"

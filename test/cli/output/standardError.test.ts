@@ -115,6 +115,13 @@ describe("failures as one line", () => {
     assert.match(of("non-persistent://a/b/c"), /use a persistent topic/)
   })
 
+  it("the error for an oversized message that was compressed gives both sizes", () => {
+    const message = "a payload of 90 bytes, 10 when compressed, is over the limit of 5 bytes"
+    const reason = new PulsarError.MessageTooLargeError({ message, size: 10, limit: 5 })
+    const error = new PulsarError.PulsarError({ reason, operation: "send", topic: "persistent://a/b/c" })
+    assert.include(describe_(error).message, "90 bytes, 10 when compressed, is over")
+  })
+
   it("advice about options is rewritten to name flags, and other text is unchanged", () => {
     const shown = (message: string) =>
       describe_(
