@@ -22,6 +22,24 @@ const blockedMillis = 1000
 /** The default keep-alive interval of brokers. They may close a connection that is silent for longer. */
 const brokerKeepAliveMillis = 30_000
 
+/** The shortest time between two warnings. A process that is short of CPU time is blocked again and again. */
+const warningMillis = 60_000
+
+/** The blocks that no warning has reported yet. */
+interface Blocks {
+  readonly count: number
+  readonly millis: number
+  readonly longest: number
+}
+
+const noBlocks: Blocks = { count: 0, millis: 0, longest: 0 }
+
+const textOf = ({ count, longest, millis }: Blocks): string =>
+  `the event loop was blocked for ${millis} ms${
+    count > 1 ? ` in all since the last such line (${count} times, and for ${longest} ms at most)` : ""
+  }; brokers treat a client that doesn't answer for 5 s as dead; the cause is a long computation, or a lack of CPU time, ` +
+  "as in a throttled container"
+
 /** Monitors the event loop and advances the pulse, until the scope closes. It reports a block only while the client has connections. */
 export const watch = (
   pool: () => Pick<ConnectionPool, "recheck" | "size">,
@@ -35,6 +53,7 @@ export const watch = (
       blockedMillis,
       Math.min(Duration.toMillis(keepAliveInterval), brokerKeepAliveMillis)
     )
+    let [blocks, warnedAt] = [noBlocks, -Infinity]
     while (true) {
       if (pulse.rest !== undefined) yield* pulse.rest
       const before = monotonicMillis(clock)
@@ -45,16 +64,17 @@ export const watch = (
       // Check the wall clock too, because the monotonic clock stands still while the machine is suspended.
       if (Math.max(blocked, clock.currentTimeMillisUnsafe() - wallBefore) >= longPauseMillis) pool().recheck()
       const count = pool().size()
-      if (blocked < blockedMillis || count === 0) continue
-      yield* logWarning(
-        "event_loop_blocked",
-        undefined,
-        `the event loop was blocked for ${blocked} ms; brokers treat a client that doesn't answer for 5 s as dead`
-      )
-      emit?.({
-        _tag: "EventLoopBlocked",
-        measurements: { blocked_ms: blocked },
-        attributes: { connections: count }
-      })
+      if (blocked >= blockedMillis && count > 0) {
+        blocks = {
+          count: blocks.count + 1,
+          millis: blocks.millis + blocked,
+          longest: Math.max(blocks.longest, blocked)
+        }
+        emit?.({ _tag: "EventLoopBlocked", measurements: { blocked_ms: blocked }, attributes: { connections: count } })
+      }
+      if (blocks.count === 0 || before + blocked - warnedAt < warningMillis) continue
+      yield* logWarning("event_loop_blocked", undefined, textOf(blocks))
+      blocks = noBlocks
+      warnedAt = before + blocked
     }
   }).pipe(Effect.forkScoped, Effect.asVoid)
