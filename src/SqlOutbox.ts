@@ -16,6 +16,8 @@ import type { Unsent } from "./Codec.ts"
 import { cleanUpWithin } from "./internal/runDetached.ts"
 import * as O from "./options/rules.ts"
 import * as Producer from "./Producer.ts"
+import { isOwnCopy } from "./Producer/encoder.ts"
+import { sourceForId } from "./Producer/forwarding/ownCopies.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { foreignTransactionIn } from "./Sql/foreignTransaction.ts"
@@ -238,8 +240,10 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
   const { schemaInfo } = codec
   const storedSchema = storedSchemaOf(schemaInfo)
 
-  const rowWithId = ({ options, payload, schema }: Producer.EncodedMessage, id: string): Row => {
+  const rowWithId = (message: Producer.EncodedMessage, id: string): Row => {
+    const { options, payload, schema } = message
     const properties = { ...options.properties }
+    if (isOwnCopy(message)) Object.assign(properties, sourceForId(properties, topic, id))
     // A computed name in the literal would be several times slower.
     properties[idProperty] = id
     return rowOf(

@@ -184,14 +184,12 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     const span = Context.getOrUndefined(Fiber.getCurrent()!.context, Tracer.ParentSpan)
     const trace = span?._tag === "Span" ? propertiesOf(span) : undefined
     return Effect.flatMapEager(Effect.mapErrorEager(evaluate(messageProperties, topic), fail), (common) => {
-      const encodeAt = (value: A, index: number) =>
-        encodeOne(
-          kept,
-          value,
-          optionsFor(topic, meantOptions(typeof options === "function" ? options(value, index) : options)),
-          common,
-          trace
-        )
+      const encodeAt = (value: A, index: number) => {
+        const given = meantOptions(typeof options === "function" ? options(value, index) : options)
+        const used = optionsFor(topic, given)
+        const encoded = encodeOne(kept, value, used, common, trace)
+        return used === given ? encoded : Effect.mapEager(encoded, (message) => (ownCopies.add(message), message))
+      }
       return values.length === 1
         ? Effect.mapEager(encodeAt(values[0], 0), (message) => [message])
         : sideBySide(values, encodeAt)
@@ -207,3 +205,8 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     reportUnsent: CodecRun.unsentReporter(codec, context)
   }
 })
+
+const ownCopies = new WeakSet<EncodedMessage>()
+
+/** @internal Whether the message has options from `sentWith`, and is for its original's own topic. */
+export const isOwnCopy = (message: EncodedMessage): boolean => ownCopies.has(message)

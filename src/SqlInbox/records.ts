@@ -5,14 +5,10 @@
  * topic or with the same payload. The names of the further rows are the id and a suffix, whose `\d`, `\o` or `\p` is no JSON escape.
  * So they can't collide with an id.
  */
-import { hash } from "node:crypto"
-import * as Content from "../ClaimCheck/content.ts"
-import * as Framing from "../ClaimCheck/framing.ts"
 import type { Settings } from "../Consumer/settings.ts"
 import { BoundedMap } from "../internal/boundedMap.ts"
 import type { Envelope } from "../Message.ts"
-import { property } from "../Producer/forwarding/letterProperties.ts"
-import { baseOf } from "../TopicName.ts"
+import { digestOf, originOf, shortDigestOf } from "../Producer/forwarding/likeness.ts"
 
 export interface Rows {
   readonly id: string
@@ -26,34 +22,12 @@ export interface Rows {
 /** An application's test may pass a message that no consumer has received. */
 export const settingsOf = (message: Envelope) => message.received?.session.settings as Settings | undefined
 
-const sha256 = (content: string | Uint8Array): string => hash("sha256", content)
-
-/** A claim's key has the digest of its object. The key itself won't do, because it may be unique to one send. */
-const digestOf = (message: Envelope): string | undefined => {
-  const { payload } = message
-  if (!payload) return settingsOf(message)?.streaming === false ? "null" : undefined
-  const framed = Framing.isMarked(payload) ? Framing.parse(payload) : undefined
-  const claimed = framed?._tag === "Claim" ? Content.parse(framed.key) : undefined
-  return claimed?.sha256 ?? sha256(payload)
-}
-
-/** A letter counts as a message of its first topic. On other topics `REAL_TOPIC` may have been copied from another message. */
-const originOf = (message: Envelope): string => {
-  const topic = baseOf(message.topic ?? "")
-  const first = baseOf(message.properties[property.realTopic] ?? topic)
-  const isLetter = settingsOf(message)?.isRetry === true || /-(RETRY|DLQ)$/.test(topic)
-  return first === topic || isLetter ? first : `${first} ${topic}`
-}
-
-/** The digests only tell the messages of one id apart, so 96 bits are plenty. */
-const digestLength = 24
-
 /** An inbox sees few origins, and needn't hash one for each message. */
 const originDigests = new BoundedMap<string, string>(1000)
 
 const originDigestOf = (origin: string): string => {
   let digest = originDigests.get(origin)
-  if (digest === undefined) originDigests.set(origin, digest = sha256(origin).slice(0, digestLength))
+  if (digest === undefined) originDigests.set(origin, digest = shortDigestOf(origin))
   return digest
 }
 
@@ -64,7 +38,7 @@ export const rowsOf = (id: string, message: Envelope): Rows => {
     id,
     described: `${id}\\described`,
     origin: `${id}\\origin:${originDigestOf(originOf(message))}`,
-    payload: digest && `${id}\\payload:${digest.slice(0, digestLength)}`
+    payload: digest && `${id}\\payload:${digest}`
   }
 }
 

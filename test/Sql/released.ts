@@ -18,7 +18,7 @@ import { count, database, newDatabase } from "./support.ts"
 const root = join(import.meta.dirname, "../..")
 
 /** Its modules are typed as today's. */
-const loadReleased = Effect.fnUntraced(function*(serviceUrl: string) {
+export const loadReleased = Effect.fnUntraced(function*(serviceUrl: string) {
   const folder = join(root, ".cache/released/outbox")
   unpack(root, lastRelease, folder)
   const load = <A>(name: string) => Effect.promise((): Promise<A> => import(join(folder, `src/${name}.ts`)))

@@ -1,25 +1,17 @@
 /**
  * Makes a new message of a copy that is sent to its original's own topic, where an inbox would skip it as a duplicate.
  *
- * The copy's id derives from the original's and from its subscription, so a repeat of the send is still a duplicate.
+ * The copy's id derives from the original's and from its subscription, so a repeat of the send is still a duplicate. If its payload is
+ * unchanged, it only postpones that subscription's work. So it also names its original, whose ids the other subscriptions go by.
  */
 import { Buffer } from "node:buffer"
 import { NIL, v5 as uuidV5 } from "uuid"
 import type { Properties } from "../../internal/properties.ts"
 import { baseOf } from "../../TopicName.ts"
 import { property } from "./letterProperties.ts"
+import { digestOf, isLetter, type Original, originOf, settingsOf, shortDigestOf } from "./likeness.ts"
 
-/** What a copy's id depends on. An application's test may pass a message that no consumer has received. */
-export interface Original {
-  readonly topic?: string
-  readonly properties: Properties
-  readonly received?: { readonly session: { readonly settings: object } }
-}
-
-interface Settings {
-  readonly isRetry?: boolean
-  readonly subscribe?: { readonly durable?: boolean; readonly subscription: string }
-}
+const idProperty = "OUTBOX_ID"
 
 /**
  * Marks a copy for an inbox with the option `id`, which can't be given another id. It has two UUIDs: that of the original's id, and the
@@ -27,32 +19,118 @@ interface Settings {
  */
 const copyProperty = "INBOX_COPY"
 
+/** Has a {@link Source} as JSON. */
+const sourceProperty = "INBOX_COPY_OF"
+
+/** The properties by which an inbox tells the messages of a topic apart. */
+export interface Ids {
+  readonly [idProperty]?: string | undefined
+  readonly [copyProperty]?: string | undefined
+}
+
+/** What a copy says of its original. That is the first message with this payload, and so no such copy itself. */
+interface Source extends Ids {
+  /** The subscription that has sent the copy. */
+  readonly subscription: string
+  /** The digest of the original's payload. */
+  readonly payload: string
+  /** The digest of the copy's topic and ids. Properties get passed on, and this one means nothing on another message. */
+  readonly copy: string
+}
+
 const uuidOf = (text: string): string => uuidV5(Buffer.from(text), NIL)
+
+const sealOf = (topic: string, ids: Ids): string =>
+  shortDigestOf(JSON.stringify([baseOf(topic), ids[idProperty], ids[copyProperty]]))
+
+const isOptionalText = (value: unknown) => value === undefined || typeof value === "string"
+
+const sourceIn = (properties: Properties, topic: string): Source | undefined => {
+  try {
+    const source: Source = JSON.parse(properties[sourceProperty])
+    return source.copy === sealOf(topic, properties) && [source[idProperty], source[copyProperty]].every(isOptionalText)
+      ? source
+      : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Undefined unless the message is a copy with its original's payload. */
+const sourceOf = (message: Original): Source | undefined => {
+  if (message.properties[sourceProperty] === undefined) return undefined
+  const source = sourceIn(message.properties, originOf(message))
+  return source?.payload === digestOf(message) ? source : undefined
+}
+
+/** A reader has none, because its subscription has another name after each start. */
+const subscriptionOf = (message: Original): string | undefined => {
+  const { subscribe } = settingsOf(message)
+  return subscribe?.durable === true ? subscribe.subscription : undefined
+}
+
+/** The ids that a message has for its receiver. Those of another subscription's copy are its original's. */
+export const idsOf = (message: Original): Ids => {
+  const source = sourceOf(message)
+  if (source === undefined) return message.properties
+  const ofLetter = isLetter(message) ? message.properties[property.realSubscription] : undefined
+  return source.subscription === (ofLetter ?? subscriptionOf(message))
+    ? message.properties
+    : { [idProperty]: source[idProperty] ?? message.properties[idProperty], [copyProperty]: source[copyProperty] }
+}
 
 /** The ids that an inbox's option `id` has given. */
 const inboxIds = new WeakMap<Original, string>()
 
-export const noteInboxId = (message: Original, id: string): void => void inboxIds.set(message, id)
+/** Notes the result of an inbox's option `id`, and returns it for these `ids`. That option may have read the copy's own `OUTBOX_ID`. */
+export const noteInboxId = (message: Original, ids: Ids, given: string): string => {
+  const [own, meant] = [message.properties[idProperty], ids[idProperty]]
+  const id = own === meant || own === undefined ? given : given.replaceAll(own, () => meant!)
+  inboxIds.set(message, id)
+  return id
+}
 
 export const hasId = (message: Original): boolean =>
-  message.properties["OUTBOX_ID"] !== undefined || inboxIds.has(message)
+  message.properties[idProperty] !== undefined || inboxIds.has(message)
 
 /** What tells a copy from the other messages with this id. Undefined for an original. */
-export const copyIdOf = ({ properties }: Original, inboxId: string): string | undefined => {
-  const [, original, own] = /^(\S{36}) ([\da-f-]{36})$/.exec(properties[copyProperty] ?? "") ?? []
+export const copyIdOf = (ids: Ids, inboxId: string): string | undefined => {
+  const [, original, own] = /^(\S{36}) ([\da-f-]{36})$/.exec(ids[copyProperty] ?? "") ?? []
   return original !== undefined && original === uuidOf(inboxId) ? own : undefined
 }
 
 /** The properties to replace in a copy for this topic. Undefined unless it is the original's own, also for a retry message. */
 export const idsOfCopy = (original: Original, given: Properties, topic: string): Properties | undefined => {
-  const { isRetry, subscribe }: Settings = original.received?.session.settings ?? {}
-  const ownTopics = [original.topic, isRetry === true ? original.properties[property.realTopic] : undefined]
+  const ownTopics = [
+    original.topic,
+    settingsOf(original).isRetry === true ? original.properties[property.realTopic] : undefined
+  ]
   if (!ownTopics.some((it) => it !== undefined && baseOf(it) === baseOf(topic))) return undefined
-  // A reader's subscription has another name after each start.
-  const next = (id: string) => uuidOf(`${subscribe?.durable === true ? subscribe.subscription : ""} ${id}`)
-  const [outboxId, inboxId] = [original.properties["OUTBOX_ID"], inboxIds.get(original)]
-  return {
-    ...(outboxId !== undefined && given["OUTBOX_ID"] === outboxId && { OUTBOX_ID: next(outboxId) }),
-    ...(inboxId !== undefined && { [copyProperty]: `${uuidOf(inboxId)} ${next(copyIdOf(original, inboxId) ?? "")}` })
+  const subscription = subscriptionOf(original)
+  const next = (id: string) => uuidOf(`${subscription ?? ""} ${id}`)
+  const [known, inboxId] = [subscription === undefined ? original.properties : idsOf(original), inboxIds.get(original)]
+  const outboxId = known[idProperty] === undefined ? undefined : next(known[idProperty])
+  const hasOwnId = given[idProperty] !== original.properties[idProperty] && given[idProperty] !== outboxId
+  const ids = {
+    ...(outboxId !== undefined && !hasOwnId && { [idProperty]: outboxId }),
+    ...(inboxId !== undefined && { [copyProperty]: `${uuidOf(inboxId)} ${next(copyIdOf(known, inboxId) ?? "")}` })
   }
+  const payload = subscription === undefined || hasOwnId ? undefined : digestOf(original)
+  if (subscription === undefined || payload === undefined) return ids
+  const first: Ids = sourceOf(original) ?? original.properties
+  const source: Source = {
+    subscription,
+    [idProperty]: first[idProperty],
+    [copyProperty]: first[copyProperty],
+    payload,
+    copy: sealOf(topic, { ...given, ...ids })
+  }
+  return { ...ids, [sourceProperty]: JSON.stringify(source) }
+}
+
+/** The property to replace in such a copy when an outbox gives it a new id. */
+export const sourceForId = (properties: Properties, topic: string, id: string): Properties | undefined => {
+  const source = sourceIn(properties, topic)
+  return source &&
+    { [sourceProperty]: JSON.stringify({ ...source, copy: sealOf(topic, { ...properties, [idProperty]: id }) }) }
 }

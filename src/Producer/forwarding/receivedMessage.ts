@@ -6,7 +6,7 @@ import type { SendOptions } from "../options.ts"
 import { markPassedOn } from "../passedOnIds.ts"
 import type { Producer } from "../producer.ts"
 import { addedToLetters } from "./letterProperties.ts"
-import type { Original } from "./ownCopies.ts"
+import type { Original } from "./likeness.ts"
 
 /** What a copy takes from a received message. */
 interface Received extends Original {
