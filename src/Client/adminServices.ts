@@ -41,6 +41,8 @@ interface Services {
   readonly isCompacted?: (partition: string) => Effect.Effect<boolean, PulsarError>
   /** Whether a retention, or a durable subscription on each partition, keeps the topic's messages. */
   readonly isKept?: (topic: string) => Effect.Effect<boolean, PulsarError>
+  /** The TTL that is in effect on the topic. Undefined if there is none. */
+  readonly messageTtl?: (topic: string) => Effect.Effect<Duration.Duration | undefined, PulsarError>
   /** After how long the broker deletes the topic's subscriptions, and with them its messages. Undefined if it doesn't. */
   readonly subscriptionExpiry?: (topic: string) => Effect.Effect<Duration.Duration | undefined, PulsarError>
 }

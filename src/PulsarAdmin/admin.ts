@@ -467,6 +467,8 @@ export interface Service {
   /** @internal */
   readonly isKept?: (topic: string) => Call<boolean>
   /** @internal */
+  readonly messageTtl?: (topic: string) => Call<Duration.Duration | undefined>
+  /** @internal */
   readonly subscriptionExpiry?: (topic: string) => Call<Duration.Duration | undefined>
   /**
    * Any other request, with the same credentials, retries and errors. `path` follows `/admin/v2/`, unless it begins with a

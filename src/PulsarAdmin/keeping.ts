@@ -4,6 +4,7 @@ import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import * as TopicName from "../TopicName.ts"
 import type { Call, TopicPolicies, Topics } from "./admin.ts"
+import { onTopic } from "./names.ts"
 import type { Rest } from "./rest.ts"
 import { compactionSubscription } from "./verdict.ts"
 
@@ -24,14 +25,33 @@ export const isKept = (topics: Topics) => (topic: string): Call<boolean> =>
 
 const BrokerDefault = Schema.Struct({ subscriptionExpirationTimeMinutes: Schema.NumberFromString })
 
+/** The value of a policy that is in effect: the topic's, or else the namespace's or the broker's. */
+const applied = (rest: Rest, topic: string, policy: string): Call<number | null | undefined> =>
+  onTopic(
+    "topics.policies",
+    topic,
+    ({ path }) => rest.get(Schema.NullishOr(Schema.Number), `${TopicName.baseOf(path)}/${policy}?applied=true`)
+  )
+
+/** After how long the broker takes an unacknowledged message out of the topic's backlogs. Undefined if it doesn't. */
+export const messageTtl = (rest: Rest) => (topic: string): Call<Duration.Duration | undefined> =>
+  Effect.map(
+    applied(rest, topic, "messageTTL"),
+    (seconds) => seconds && seconds > 0 ? Duration.seconds(seconds) : undefined
+  )
+
 /**
  * After how long without a consumer the broker deletes the topic's subscriptions. Undefined if it doesn't, or if a retention or a
- * connected consumer keeps the messages. Only a superuser may read the broker's default, so for other roles that counts as none.
+ * connected consumer keeps the messages. Before Pulsar 4.2 only a namespace has the policy, and only a superuser may read the
+ * broker's default, so for other roles that counts as none.
  */
 export const subscriptionExpiry = (rest: Rest, topics: Topics) =>
   Effect.fnUntraced(function*(topic: string) {
     const path = `namespaces/${TopicName.namespaceIn(topic)}/subscriptionExpirationTime`
-    const minutes = (yield* rest.get(Schema.NullishOr(Schema.Number), path)) ??
+    const ofTopic = yield* applied(rest, topic, "subscriptionExpirationTime").pipe(
+      Effect.catchIf(({ isRetryable }) => !isRetryable, () => Effect.undefined)
+    )
+    const minutes = ofTopic ?? (yield* rest.get(Schema.NullishOr(Schema.Number), path)) ??
       (yield* rest.get(BrokerDefault, "brokers/configuration/runtime").pipe(
         Effect.match({ onSuccess: (it) => it.subscriptionExpirationTimeMinutes, onFailure: () => 0 })
       ))

@@ -8,7 +8,7 @@ import type { PulsarError } from "../PulsarError.ts"
 import type { Clusters, DeleteOptions, Namespaces, Options, Service, Tenants } from "./admin.ts"
 import * as Answers from "./answers.ts"
 import { isCompacted } from "./compaction.ts"
-import { isKept, subscriptionExpiry } from "./keeping.ts"
+import { isKept, messageTtl, subscriptionExpiry } from "./keeping.ts"
 import { named, onName, onNamespace, requireUnpadded, segmentOf } from "./names.ts"
 import { checkDelete, checkNewTenant } from "./optionRules.ts"
 import * as Policies from "./policies.ts"
@@ -111,6 +111,7 @@ export const makeService = Effect.fnUntraced(function*(
     stallCure: makeStallCure(rest, topics),
     isCompacted: isCompacted(rest),
     isKept: isKept(topics),
+    messageTtl: messageTtl(rest),
     subscriptionExpiry: subscriptionExpiry(rest, topics),
     request: (method, path, body) =>
       named(

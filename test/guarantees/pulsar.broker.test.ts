@@ -2,7 +2,7 @@
  * Statements of the manual about what Pulsar itself removes or delivers, which TestBroker can't prove, and samples of the table of sending.
  */
 import { assert, describe } from "@effect/vitest"
-import { Clock, Effect, Layer } from "effect"
+import { Clock, Duration, Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { randomUUID } from "node:crypto"
 import { inject } from "vitest"
@@ -22,6 +22,7 @@ describe.skipIf("missing" in given).concurrent("a real Pulsar", () => {
   if ("missing" in given) return
   const test = testOn(() => ofPulsar(given.serviceUrl, given.adminUrl))
   const api = admin(given.adminUrl)
+  const adminLayer = Layer.provide(PulsarAdmin.layer({ adminUrl: given.adminUrl }), FetchHttpClient.layer)
   const texts = (name: string) => Topic.make(name, { codec: Codec.string })
   const shared = { subscription: "s", type: "shared" } as const
 
@@ -83,9 +84,7 @@ describe.skipIf("missing" in given).concurrent("a real Pulsar", () => {
       const skipping: Clock.Clock = Object.assign(Object.create(clock), {
         monotonicTimeNanosUnsafe: () => clock.monotonicTimeNanosUnsafe() + skippedNanos
       })
-      const services = yield* Layer.build(
-        Layer.provide(PulsarAdmin.layer({ adminUrl: given.adminUrl }), FetchHttpClient.layer)
-      )
+      const services = yield* Layer.build(adminLayer)
       const consumer = yield* Consumer.make({ topic, ...shared, deadLetter: {} }).pipe(
         Effect.provideService(Clock.Clock, skipping),
         Effect.provideContext(services)
@@ -100,6 +99,32 @@ describe.skipIf("missing" in given).concurrent("a real Pulsar", () => {
       yield* writeLetter
       assert.hasAllKeys((yield* Effect.promise(() => api.stats(letters))).subscriptions, ["s"])
     })))
+
+  test("a start warns of a TTL that removes dead letters", () =>
+    logged(Effect.fnUntraced(function*(log) {
+      const namespace = `public/ttl-${randomUUID()}`
+      yield* (yield* PulsarAdmin.PulsarAdmin).namespaces.create(namespace, { ttl: "1 hour" })
+      yield* Consumer.make({ topic: texts(`persistent://${namespace}/t`), ...shared, deadLetter: {} })
+      yield* eventually("the warning", async () => log.codes(), (codes) => codes.includes("letters_expire"))
+      assert.include(log.lines.find(({ code }) => code === "letters_expire")!.text, "t-s-DLQ ttl=0")
+    }, Effect.provide(adminLayer))))
+
+  test("a topic's own expiry of subscriptions counts in place of its namespace's", () =>
+    Effect.gen(function*() {
+      yield* needs("4.2", "only a namespace has that policy")
+      const { namespaces, request, subscriptionExpiry, subscriptions } = yield* PulsarAdmin.PulsarAdmin
+      for (const [ofNamespace, ofTopic] of [[0, 5], [90, 0]]) {
+        const namespace = `public/expiry-${randomUUID()}`
+        yield* namespaces.create(namespace)
+        yield* request("POST", `namespaces/${namespace}/subscriptionExpirationTime`, ofNamespace)
+        yield* subscriptions.create(`persistent://${namespace}/t`, "s")
+        const path = `persistent/${namespace}/t/subscriptionExpirationTime`
+        yield* request("POST", `${path}?subscriptionExpirationTime=${ofTopic}`)
+        yield* eventually("the policy", () => Effect.runPromise(request("GET", path)), (it) => it === ofTopic)
+        const expiry = yield* subscriptionExpiry!(`persistent://${namespace}/t`)
+        assert.strictEqual(expiry === undefined ? 0 : Duration.toMinutes(expiry), ofTopic)
+      }
+    }).pipe(Effect.provide(adminLayer)))
 
   for (const initialSubscription of [undefined, false] as const) {
     const isKept = initialSubscription === undefined

@@ -9,7 +9,7 @@ import { findAdminService } from "../../Client/adminServices.ts"
 import { isTopicFull, isTopicNotFound, withoutRemedy } from "../../Client/connection/serverError.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import { letterExpiryText } from "../../Warnings/letterExpiry.ts"
+import { letterExpiryText, letterTtlText } from "../../Warnings/letterExpiry.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import { ofNonDurableConsumers, type Policy, topicFor } from "./policy.ts"
 
@@ -86,7 +86,8 @@ export const makeOpenKept = Effect.fnUntraced(function*({ initialSubscription, i
 
 /**
  * Opens and closes a producer on each dead letter topic, which creates the topic and its subscription. Only a definite refusal fails.
- * After any other outcome the first letter tries again. An admin client is asked in the background whether the subscription expires.
+ * After any other outcome the first letter tries again. An admin client is asked in the background whether the letters or their
+ * subscription expire.
  */
 export const checkKeeping = Effect.fnUntraced(function*(
   policy: Policy,
@@ -95,14 +96,19 @@ export const checkKeeping = Effect.fnUntraced(function*(
 ) {
   if (policy.initialSubscription === undefined) return
   const { internals: { clusters, lookup, operationTimeout } } = yield* PulsarClient
-  const expiryOf = clusters.hasSeveral ? undefined : yield* findAdminService("subscriptionExpiry")
+  const expiries = clusters.hasSeveral ? [] : [
+    { ask: yield* findAdminService("messageTtl"), textOf: letterTtlText },
+    { ask: yield* findAdminService("subscriptionExpiry"), textOf: letterExpiryText }
+  ]
   const warnOfExpiry = Effect.fnUntraced(function*(topic: string) {
-    const expiry = expiryOf && (yield* expiryOf(topic))
-    if (expiry !== undefined) yield* logWarning("letters_expire", topic, letterExpiryText(topic, expiry))
+    for (const { ask, textOf } of expiries) {
+      const time = ask && (yield* Effect.orElseSucceed(ask(topic), () => undefined))
+      if (time !== undefined) yield* logWarning("letters_expire", topic, textOf(topic, time))
+    }
   })
   const check = (topic: string) =>
     Effect.catch(
-      Effect.andThen(Effect.scoped(open(topic)), Effect.forkScoped(Effect.ignore(warnOfExpiry(topic)))),
+      Effect.andThen(Effect.scoped(open(topic)), Effect.forkScoped(warnOfExpiry(topic))),
       (error) =>
         definiteRefusals.has(error.reason._tag)
           ? Effect.fail(PulsarError.make("subscribe", error.reason, topic))

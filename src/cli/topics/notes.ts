@@ -13,7 +13,7 @@ import { concurrency, decode } from "../../PulsarAdmin/rest.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import * as TopicName from "../../TopicName.ts"
 import { policyCommand, quoted, subscribeCommand } from "../../Warnings/commandText.ts"
-import { letterExpiryText } from "../../Warnings/letterExpiry.ts"
+import { letterExpiryText, letterTtlText } from "../../Warnings/letterExpiry.ts"
 import { fullName, shortName } from "../output/table.ts"
 
 export interface Note {
@@ -33,18 +33,15 @@ interface Facts {
   readonly topic: string
   readonly stats: PulsarAdmin.TopicStats
   readonly holdsLetters: boolean
-  /** In seconds; 0 is none. */
-  readonly ttl: number
+  readonly ttl: Duration.Duration | undefined
   readonly hasRetention: boolean
   readonly compactionThreshold: number
   readonly clusters: ReadonlyArray<string>
   /** The dead letter and retry topics of the subscriptions. */
-  readonly letterTopics: ReadonlyArray<{ readonly topic: string; readonly ttl: number }>
+  readonly letterTopics: ReadonlyArray<{ readonly topic: string; readonly ttl: Duration.Duration | undefined }>
   /** The dead letter topics whose subscriptions expire. */
   readonly expiring: ReadonlyArray<{ readonly topic: string; readonly expiry: Duration.Duration }>
 }
-
-const ttlText = (seconds: number) => `a TTL of ${Duration.format(Duration.seconds(seconds))}`
 
 const notesOf = (facts: Facts): ReadonlyArray<Note> => {
   const { clusters, holdsLetters, stats, topic, ttl } = facts
@@ -57,14 +54,7 @@ const notesOf = (facts: Facts): ReadonlyArray<Note> => {
     notes.push({ code, topic, subscription: null, message, ...about })
 
   for (const one of holdsLetters ? [{ topic, ttl }] : facts.letterTopics) {
-    if (one.ttl <= 0) continue
-    add(
-      "letters_expire",
-      `${shortName(one.topic)} has ${ttlText(one.ttl)}, so the broker silently removes older ` +
-        `${one.topic.endsWith("-RETRY") ? "retries that still wait" : "dead letters"}; ` +
-        `run ${policyCommand(shortName(one.topic), "ttl=0")}`,
-      { topic: one.topic }
-    )
+    if (one.ttl !== undefined) add("letters_expire", letterTtlText(shortName(one.topic), one.ttl), { topic: one.topic })
   }
   for (const one of facts.expiring) {
     add("letters_expire", letterExpiryText(shortName(one.topic), one.expiry), { topic: one.topic })
@@ -79,11 +69,11 @@ const notesOf = (facts: Facts): ReadonlyArray<Note> => {
   }
   for (const [subscription, { msgDelayed, replicated }] of durable) {
     // The delayed messages of a retry topic have their note already.
-    if (msgDelayed > 0 && ttl > 0 && !holdsLetters) {
+    if (msgDelayed > 0 && ttl !== undefined && !holdsLetters) {
       add(
         "delayed_may_expire",
-        `${subscription} has delayed messages and ${name} has ${
-          ttlText(ttl)
+        `${subscription} has delayed messages and ${name} has a TTL of ${
+          Duration.format(ttl)
         }, which counts from the send, so the broker ` +
           `can drop a message whose delay is longer; keep delays shorter, or run ${policyCommand(name, "ttl=0")}`,
         { subscription }
@@ -136,7 +126,7 @@ const letterTopicsOf = Effect.fnUntraced(
     const existing = new Set(yield* admin.topics.list(TopicName.namespaceIn(topic)))
     return yield* Effect.forEach(
       names.filter((one) => existing.has(one)),
-      (one) => Effect.map(applied(admin, one, "messageTTL", Schema.Number), (ttl) => ({ topic: one, ttl })),
+      (one) => Effect.map(admin.messageTtl!(one), (ttl) => ({ topic: one, ttl })),
       { concurrency }
     )
   },
@@ -165,7 +155,7 @@ export const findNotes = Effect.fnUntraced(
     const holdsLetters = options?.holdsLetters ?? /-(DLQ|RETRY)$/.test(topic)
     const policies = yield* Effect.all({
       compactionThreshold: applied(admin, topic, "compactionThreshold", Schema.Number),
-      ttl: applied(admin, topic, "messageTTL", Schema.Number),
+      ttl: admin.messageTtl!(topic),
       clusters: applied(admin, topic, "replication", Names),
       hasRetention: Effect.map(admin.topics.retention(topic), keepsMessages)
     })
