@@ -256,9 +256,9 @@ export class StreamError extends Schema.TaggedError<StreamError>(`${id}/StreamEr
 export class IncompleteError extends Schema.TaggedError<IncompleteError>(`${id}/IncompleteError`)("IncompleteError", {
   message: Schema.String,
   /**
-   * Why the message ended early. `epoch` means a reconnect, a seek or a redelivery of all messages. `restarted` means
-   * that the producer started the message again. `settled` means that the message was acknowledged or nacked while it
-   * was being read.
+   * Why the message ended early. `epoch` means a reconnect, a seek, a redelivery of all messages or the consumer's close.
+   * `restarted` means that the producer started the message again. `settled` means that the message was acknowledged or nacked
+   * while it was being read, or has reached the ack timeout.
    */
   reason: Schema.Literals([
     "queue_full",

@@ -82,6 +82,7 @@ interface Shared {
   readonly returns: Returning
   readonly letters: LetterWriter | undefined
   readonly runs: Pick<Runs<unknown>, "countHandlers" | "hasRunTransactions" | "oldestHandled">
+  readonly closing: { readonly hasBegun: boolean }
   readonly log: DeliveryLog
   readonly traps: ReceiveTraps
 }
@@ -215,6 +216,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     log: shared.log,
     traps: shared.traps,
     runs: shared.runs,
+    closing: shared.closing,
     letters,
     stallCure,
     idleChecks: internals.idleChecks,

@@ -43,8 +43,12 @@ const pieceBytes = 256 * 1024
 /** The most parked chunks to read again at once. */
 export const atOnce = { chunks: 256, bytes: 4 * 1024 * 1024 }
 
+export const wasClosed = "the consumer was closed"
+
 /** The callbacks by which a streamed message reports to its session. */
 export interface StreamEvents {
+  /** Whether the consumer's close has begun. */
+  readonly isClosing: boolean
   /** Called when the Stream begins and ceases to wait for a chunk. */
   onWaiting(change: 1 | -1): void
   /** Sets the payloads of parked chunks. */
@@ -77,7 +81,8 @@ export class StreamedMessage {
   private readonly ended = new Completion<void, PulsarError.PulsarError>()
   private reused = new Uint8Array(0)
   private isRead = false
-  private isSkipped = false
+  /** Set by `skip`, with the error for a Stream that still reads. */
+  private skipped: Pick<PulsarError.IncompleteError, "message" | "reason"> | undefined
   private isOnTopic = false
   private isWhole = false
   private error: PulsarError.PulsarError | undefined
@@ -89,6 +94,10 @@ export class StreamedMessage {
     this.topic = topic
     this.numChunks = numChunks
     this.events = events
+  }
+
+  private get isSkipped(): boolean {
+    return this.skipped !== undefined
   }
 
   get known(): number {
@@ -183,11 +192,15 @@ export class StreamedMessage {
 
   /**
    * Drops the unread and future chunks. They must still arrive, so that the whole message can be acknowledged. If the
-   * application is still reading, its Stream fails, so that a partial payload doesn't look complete.
+   * application is still reading, its Stream fails, so that a partial payload doesn't look complete. `fate` says for its error
+   * what has happened to the message.
    */
-  skip(): void {
+  skip(fate = "was acknowledged, nacked or taken from its handler"): void {
     if (this.isSkipped || this.isDrained) return
-    this.isSkipped = true
+    // A close nacks the messages of the handlers that it stops.
+    this.skipped = this.events.isClosing
+      ? { message: `${wasClosed} before the message's bytes were read to their end`, reason: "epoch" }
+      : { message: `the message ${fate} before its bytes were read to their end`, reason: "settled" }
     this.drop()
     this.wakeReader()
   }
@@ -196,11 +209,6 @@ export class StreamedMessage {
   readAgain(): void {
     this.isOnTopic = true
     this.skip()
-  }
-
-  private get settledError(): PulsarError.PulsarError {
-    const message = "the message was acknowledged or nacked while its bytes were being read"
-    return PulsarError.make("receive", new PulsarError.IncompleteError({ message, reason: "settled" }), this.topic)
   }
 
   private drop(): void {
@@ -257,7 +265,9 @@ export class StreamedMessage {
     const item = this.items.peek()
     if (item?.payload !== undefined) return Effect.succeed([this.piece(item, item.payload)])
     if (item !== undefined) return Effect.flatMap(this.events.readAgain(this.nextParked), () => this.pull)
-    if (this.isSkipped) return Effect.fail(this.settledError)
+    if (this.skipped !== undefined) {
+      return Effect.fail(PulsarError.make("receive", new PulsarError.IncompleteError(this.skipped), this.topic))
+    }
     if (this.known === this.numChunks) return Cause.done()
     return Effect.flatMap(
       this.waitUnless(() => this.items.length > 0 || this.isWhole || this.isSkipped),

@@ -46,6 +46,8 @@ export interface ConsumerDeps {
   readonly memory: ChunkMemory
   readonly traps: ReceiveTraps
   readonly runs: { readonly hasRunTransactions: boolean }
+  /** The consumer's close begins before its loops stop. */
+  readonly closing: { readonly hasBegun: boolean }
   readonly stallCure: StallCure | undefined
   readonly idleChecks: boolean
   readonly letters: LetterWriter | undefined

@@ -380,11 +380,16 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     this.incomplete?.forgetEpoch()
     this.step({ _tag: "Epoch", topic: this.settings.topic, sparesExpired: reader !== undefined && !isFirstAfterMove })
     this.movedKeys?.forgetEpoch()
-    this.stop()
+    this.free()
+  }
+
+  close(): void {
+    this.streamed?.failUnfinished()
+    this.free()
   }
 
   /** Frees the session's share of the consumer's memory and spool. */
-  stop(): void {
+  private free(): void {
     this.streamed?.forgetEpoch()
     this.assembled.forgetEpoch()
     this.parkedBytes.freeAll()

@@ -106,6 +106,10 @@ export class OpenMessage implements StreamEvents {
     }
   }
 
+  get isClosing(): boolean {
+    return this.deps.consumer.closing.hasBegun
+  }
+
   push(chunk: StoredChunk, payload?: Uint8Array, freed?: Freed): void {
     if (chunk.metadata.chunkId === this.streamed.known) {
       this.activeAt = this.deps.timers.now

@@ -16,7 +16,7 @@ import * as PulsarError from "../../../PulsarError.ts"
 import type { DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import { State } from "../../messages/messageState.ts"
 import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
-import { atOnce, type Freed, type Item, type StreamedMessage } from "../../messages/streamedMessage.ts"
+import { atOnce, type Freed, type Item, type StreamedMessage, wasClosed } from "../../messages/streamedMessage.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Limits from "./limits.ts"
 import { type Deps as OpenDeps, OpenMessage } from "./openMessage.ts"
@@ -220,6 +220,16 @@ export class StreamedMessages extends SessionComponent<Deps> {
   onLost({ flow: id, reason }: ChunkAssembly.FlowLost, why: string): void {
     const open = this.open.get(id)
     if (open === undefined) return
+    this.fail(open, reason, reason === "epoch" && this.deps.consumer.closing.hasBegun ? wasClosed : why)
+  }
+
+  /** Called when the session closes, because a Stream would wait for its next chunk for ever. */
+  failUnfinished(): void {
+    const why = this.deps.consumer.closing.hasBegun ? wasClosed : "the consumer no longer reads its topic"
+    for (const open of [...this.open.values()]) if (!open.streamed.isComplete) this.fail(open, "epoch", why)
+  }
+
+  private fail(open: OpenMessage, reason: ChunkAssembly.FlowLost["reason"], why: string): void {
     this.forget(open)
     const { receivedChunks } = open.received.chunk!
     const message =

@@ -181,7 +181,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
       return by !== undefined
     })
     if (late.length === 0) return
-    for (const { streamed } of late) streamed?.skip()
+    for (const { streamed } of late) streamed?.skip("has reached the ack timeout")
     stats.timedOut += late.length
     stats.onIncident?.("messages reached the ack timeout")
     const fate = this.settings.isPersistent ? "and to be redelivered" : `which ${fateOn(this.settings)}`

@@ -1,6 +1,6 @@
 /** Chunked messages that are read as streams, with `assembly: "stream"`. */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Exit, Fiber, Scheduler, Stream } from "effect"
+import { Deferred, Effect, Exit, Fiber, Scheduler, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import type { ChunkEvent } from "../../../../src/Chunking/chunkTelemetry.ts"
 import * as Codec from "../../../../src/Codec.ts"
@@ -209,6 +209,37 @@ describe("streamed messages", () => {
       assert.deepStrictEqual(acksOf(broker), [{ ids: [0, 1, 2] }])
       assertAllAcked(broker)
       assertPermits(broker, 10)
+    }))
+
+  for (const type of ["shared", "exclusive"] as const) {
+    for (const loop of ["run", "receive"] as const) {
+      it.effect(`a close in mid-stream fails the reader, and the error names it: ${loop} on ${type}`, () =>
+        Effect.gen(function*() {
+          const { chunk, consume } = yield* streamStage()
+          const scope = yield* Scope.make()
+          const consumer = yield* Scope.provide(consume({ type }), scope)
+          chunk("u", 0, abc)
+          const given = yield* Deferred.make<Streamed>()
+          const handle = (message: Streamed) => Effect.andThen(Deferred.succeed(given, message), Effect.never)
+          yield* Effect.forkChild(loop === "run" ? consumer.run(handle) : Effect.flatMap(consumer.receive, handle))
+          const { fiber } = yield* reading(yield* Deferred.await(given))
+          yield* settle
+          yield* Effect.forkChild(Scope.close(scope, Exit.void))
+          yield* TestClock.adjust("2 minutes")
+          assert.isDefined(fiber.pollUnsafe())
+          assert.match((yield* Effect.flip(Fiber.join(fiber))).message, /the consumer was closed/)
+        }))
+    }
+  }
+
+  it.effect("an ack timeout in mid-stream fails the reader, and the error names it", () =>
+    Effect.gen(function*() {
+      const { chunk, consume } = yield* streamStage()
+      const consumer = yield* consume({ ackTimeout: "10 seconds" })
+      for (const index of [0, 1, 2]) chunk("u", index, abc)
+      const message = yield* consumer.receive
+      yield* TestClock.adjust("11 seconds")
+      assert.match((yield* Effect.flip(read(message))).message, /ack timeout/)
     }))
 
   it.effect("a nack in mid-stream fails the reader, and redelivers the whole message", () =>
