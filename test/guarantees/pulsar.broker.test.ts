@@ -106,7 +106,7 @@ describe.skipIf("missing" in given).concurrent("a real Pulsar", () => {
       yield* (yield* PulsarAdmin.PulsarAdmin).namespaces.create(namespace, { ttl: "1 hour" })
       yield* Consumer.make({ topic: texts(`persistent://${namespace}/t`), ...shared, deadLetter: {} })
       yield* eventually("the warning", async () => log.codes(), (codes) => codes.includes("letters_expire"))
-      assert.include(log.lines.find(({ code }) => code === "letters_expire")!.text, "t-s-DLQ ttl=0")
+      assert.include(log.lines.find(({ code }) => code === "letters_expire")!.text, "t-s-DLQ has a TTL of 1h")
     }, Effect.provide(adminLayer))))
 
   test("a topic's own expiry of subscriptions counts in place of its namespace's", () =>
