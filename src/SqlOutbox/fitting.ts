@@ -12,6 +12,7 @@ import { classCheckOf } from "../Codec/registry/definitionCheck.ts"
 import { absentFieldsOf, hasJavaClasses, payloadSchemaOf } from "../Codec/registry/misreadings.ts"
 import { forStored } from "../Codec/registry/topicRules.ts"
 import { isStored } from "../Codec/registry/topicWriting.ts"
+import { unloadableDefaultsOf } from "../Codec/registry/unloadableDefaults.ts"
 import { type History, judge, whenToJudge } from "../Codec/registry/verdict.ts"
 import { identityOf } from "../Codec/schemaInfo.ts"
 import { type EncodedMessage, makeEncoder } from "../Producer/encoder.ts"
@@ -57,6 +58,11 @@ const encodingAgain = Effect.fnUntraced(function*<A>(topic: string, codec: Codec
   }) satisfies Fit
 })
 
+/** Whether a row's definition has a default that a broker may refuse to register, and the relay's has the same fields without one. */
+const isCorrectedBy = (schema: Codec.SchemaInfo, own: Codec.SchemaInfo | undefined): boolean =>
+  own?.type === schema.type && unloadableDefaultsOf(schema).length > 0 && unloadableDefaultsOf(own).length === 0 &&
+  absentFieldsOf(schema, own).length === 0
+
 /** How to send the rows of a schema. They may stem from an earlier or a later release of the application. */
 const fitOf = Effect.fnUntraced(
   function*<A>(topic: string, codec: Codec.Codec<A>, schema: Codec.SchemaInfo | undefined) {
@@ -74,7 +80,8 @@ const fitOf = Effect.fnUntraced(
     if (isStored(schema, history.versions)) return unchanged(schema, history)
     const verdict = judge(codec, history)
     const changesUnits = verdict._tag === "Write" && verdict.codec.schemaInfo?.data !== own?.data
-    if (!isOwn && !changesUnits && judge({ ...Codec.bytes, schemaInfo: schema }, history)._tag === "Write") {
+    const isReplaced = changesUnits || (verdict._tag === "Write" && isCorrectedBy(schema, own))
+    if (!isOwn && !isReplaced && judge({ ...Codec.bytes, schemaInfo: schema }, history)._tag === "Write") {
       return unchanged(schema, history)
     }
     const fitted = yield* codecBy(topic, codec, history)

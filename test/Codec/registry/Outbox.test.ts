@@ -9,9 +9,10 @@ import { makeFitting } from "../../../src/SqlOutbox/fitting.ts"
 import { messagesOf, rowOf } from "../../../src/SqlOutbox/row.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { logs } from "../../support/logs.ts"
-import { encode, Int32, toHex } from "../golden.ts"
+import { definitionText, encode, Int32, toHex } from "../golden.ts"
 import { storeVersions } from "../topics.ts"
 import { avro, defined, inPair, instant, jsr310, millis, price, short, under } from "./javaReaders.ts"
+import { definitionWith } from "./unloadableDefaults.ts"
 
 const name = "persistent://public/default/t"
 type Services = PulsarClient.PulsarClient | ClaimCheckStore.ClaimCheckStore | TestBroker.TestBroker | Scope.Scope
@@ -53,6 +54,21 @@ describe("a relay", () => {
     const { payload, schema } = yield* relayed(dated, at)
     assert.deepStrictEqual([toHex(payload), schema!.properties.__jsr310ConversionEnabled], [inMillis, "true"])
     assert.isNull((yield* relayed(Codec.nullable(dated), null)).payload)
+  })
+
+  test("sends a row whose default would lock the topic under the corrected definition", [], function*() {
+    const Row = Schema.Struct({ x: Schema.NullOr(Schema.String) })
+    const definitions = [`""`, "null"].map((fallback) => definitionWith(`["null","string"]`, fallback))
+    for (
+      const [faulty, corrected] of [
+        definitions.map((definition): Codec.Codec<any> => Codec.avro(definition)),
+        definitions.map((definition): Codec.Codec<any> => Codec.json(Row, { definition })),
+        definitions.map((definition): Codec.Codec<any> => Codec.standard(z.object({ x: z.string() }), { definition }))
+      ]
+    ) {
+      const { payload, schema } = yield* relayed(faulty, { x: "a" }, corrected)
+      assert.deepStrictEqual([toHex(payload), definitionText(schema)], [encode(corrected, { x: "a" }), definitions[1]])
+    }
   })
 
   test("converts a plain count", [instant.schema], function*() {
