@@ -50,9 +50,9 @@ export const behindAddress = Effect.fnUntraced(
 )
 
 /** Runs an action that takes the session off its broker, and waits until it is back. */
-export const across = <E>(
+export const across = <E, R>(
   { connection }: Pick<Reader.Reader<unknown>, "connection">,
-  action: Effect.Effect<unknown, E>
+  action: Effect.Effect<unknown, E, R>
 ) =>
   Effect.gen(function*() {
     const before = yield* connection.state

@@ -146,9 +146,8 @@ export const deletions = (name: string, getBroker: () => Broker, getAdmin: () =>
         yield* (yield* Producer.make({ topic, batching: false })).sendAll(["a", "b"], (key) => ({ key }))
         yield* Effect.promise(() => getAdmin().compact(topic.name))
         const consumer = yield* subscribe
-        const [, last] = yield* receiveN(consumer, 2)
+        yield* receiveN(consumer, 2)
         yield* Effect.promise(() => getAdmin().run((api) => api.subscriptions.skipAll(topic.name, "s")))
-        yield* consumer.ack(last)
         yield* acksStored(broker, topic.name)
         yield* across(consumer, Effect.promise(() => broker.unload(topic.name)))
         assert.isEmpty(toldOf(log))
