@@ -97,9 +97,11 @@ type Keyed = Pick<ObjectShape, "fields" | "others" | "othersFor">
 
 /** The keys keep the order of the value. Defaults and getters follow. */
 const writeObject = (write: Write, object: Keyed, part: Part): Soon<unknown> => {
-  const [declared, keys] = [object.fields(), Object.keys(part.value as object)]
+  const declared = object.fields()
+  const keys = Object.keys(part.value as object)
   const json: PlainObject = {}
-  let [missing, waits] = [declared.size, false]
+  let missing = declared.size
+  let waits = false
   for (const key of keys) {
     const field = declared.get(key)
     if (field !== undefined) missing--
