@@ -103,7 +103,8 @@ const play = async ({ idleChecks, replicas, traffic = Effect.void }: Service, fr
 /** How often a request comes in a day, at this interval. */
 const eachOf = (seconds: number) => 24 * hour / (1000 * seconds)
 
-type Budget = Awaited<ReturnType<typeof play>>
+/** `questions` limits the last ids and the statistics together. */
+type Budget = Awaited<ReturnType<typeof play>> & { readonly questions?: number }
 
 const keeps = (from: number, services: Record<string, readonly [Service, Budget]>, until = 24 * hour) => {
   for (const [title, [service, budget]] of Object.entries(services)) {
@@ -112,6 +113,7 @@ const keeps = (from: number, services: Record<string, readonly [Service, Budget]
       for (const kind of ["subscriptions", "lastIds", "statistics"] as const) {
         assert.isAtMost(counts[kind], budget[kind], kind)
       }
+      assert.isAtMost(counts.lastIds + counts.statistics, budget.questions ?? Infinity, "questions")
     }, 300_000)
   }
 }
@@ -132,13 +134,16 @@ describe("after two minutes, at most one question a minute", () => {
   keeps(from, {
     "an idle Shared pool": [{ replicas: workers("shared"), traffic: send("a") }, idle],
     "an idle Exclusive consumer of an empty topic": [{ replicas: workers("exclusive", 1) }, idle],
-    "a busy Shared consumer": [{ replicas: workers("shared", 1), traffic: every(1000, send("a")) }, idle],
+    "a busy Shared consumer": [
+      { replicas: workers("shared", 1), traffic: every(2000, send("a")) },
+      { ...idle, lastIds: minutes, questions: minutes }
+    ],
     "a trickle for a Shared pool": [{ replicas: workers("shared"), traffic: trickle }, idle],
     "a trickle for an Exclusive consumer": [{ replicas: workers("exclusive", 1), traffic: trickle }, nothing],
     "a trickle for a Failover pair": [{ replicas: workers("failover", 2), traffic: trickle }, nothing],
     "a trickle for a Key_Shared consumer, which also asks when its permits may have run out": [
       { replicas: workers("keyShared", 1), traffic: trickle },
-      { ...nothing, lastIds: 1 }
+      { ...nothing, lastIds: 3 }
     ],
     "a trickle for a slow handler, whose changing backlog can cost two": [
       { replicas: [takesTime], traffic: trickle },

@@ -7,6 +7,7 @@ import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from ".
 import { topicName } from "../../../conformance/support.ts"
 import { admin } from "../../../pulsar/admin.ts"
 import { eventually } from "../../../support/eventually.ts"
+import { tap } from "../../../Transaction/tap.ts"
 
 const given = inject("broker")
 
@@ -42,37 +43,40 @@ describe.skipIf("missing" in given)("a Key_Shared loop that starts over just aft
     }).pipe(Effect.provide(PulsarClient.layer({ serviceUrl: given.serviceUrl })), Effect.provide(NodeTransport.layer)))
 })
 
-describe.skipIf("missing" in given)(
-  "a Shared consumer that subscribes just after the only other has nacked and left",
-  () => {
-    if ("missing" in given) return
-    const ask = admin(given.adminUrl)
+describe.skipIf("missing" in given)("a consumer that subscribes just after the only other has nacked and left", () => {
+  if ("missing" in given) return
+  const ask = admin(given.adminUrl)
 
-    /** The broker misses its rewind only in some rounds. Succeeds with the wait for an empty backlog. */
-    const replace = Effect.gen(function*() {
-      const topic = Topic.make(topicName(), { codec: Codec.bytes })
-      const producer = yield* Producer.make({ topic, batching: false, initialSubscription: "s" })
-      yield* Effect.replicateEffect(producer.send(randomBytes(1_000_000)), 8)
-      yield* Effect.promise(() => ask.unload(topic.name))
-      const open = Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 0 })
-      yield* Effect.scoped(Effect.gen(function*() {
-        const { nack, receive } = yield* open
-        const messages = yield* Effect.replicateEffect(receive, 8)
-        yield* Effect.andThen(Effect.forEach(messages.slice(4), (message) => nack(message)), Effect.sleep(1))
-      }))
-      yield* Effect.forkScoped((yield* open).run(() => Effect.void))
-      return eventually("an empty backlog", () => ask.backlog(topic.name, "s"), (count) => count === 0, 90)
-    })
+  /** Succeeds with the number of the new consumer's resubscribes. */
+  const replace = Effect.fnUntraced(function*(type: "shared" | "keyShared") {
+    const { client, commands, hold } = yield* tap(given.serviceUrl)
+    const withClient = Effect.provideService(PulsarClient.PulsarClient, client)
+    const topic = Topic.make(topicName(), { codec: Codec.bytes })
+    const producer = yield* withClient(Producer.make({ topic, batching: false, initialSubscription: "s" }))
+    yield* Effect.forEach([..."abcdefgh"], (key) => producer.send(randomBytes(1_000_000), { key }))
+    yield* Effect.promise(() => ask.unload(topic.name))
 
-    it.live(
-      "gets all messages, although the topic stays quiet",
-      () =>
-        Effect.flatMap(Effect.replicateEffect(replace, 6), (waits) => Effect.all(waits)).pipe(
-          Effect.scoped,
-          Effect.provide(PulsarClient.layer({ serviceUrl: given.serviceUrl })),
-          Effect.provide(NodeTransport.layer)
-        ),
-      240_000
-    )
-  }
-)
+    const open = withClient(Consumer.make({ topic, subscription: "s", type, nackDelay: 0 }))
+    const firstScope = yield* Scope.fork(yield* Effect.scope)
+    const first = yield* Scope.provide(open, firstScope)
+    const messages = yield* Effect.replicateEffect(first.receive, 8)
+    // The broker gets all three commands at once, so that its read for the redelivery outlasts the subscribe.
+    const holdOf = <A, E, R>(name: Parameters<typeof hold>[0], action: Effect.Effect<A, E, R>) =>
+      Effect.suspend(() => Effect.andThen(Effect.forkScoped(action), hold(name)))
+    const releases = yield* Effect.all([
+      holdOf("REDELIVER_UNACKNOWLEDGED_MESSAGES", Effect.forEach(messages.slice(4), (it) => first.nack(it))),
+      holdOf("CLOSE_CONSUMER", Scope.close(firstScope, Exit.void)),
+      holdOf("SUBSCRIBE", Effect.flatMap(open, ({ run }) => run(() => Effect.void)))
+    ])
+    for (const release of releases) release()
+    yield* eventually("an empty backlog", () => ask.backlog(topic.name, "s"), (count) => count === 0, 90)
+    return commands("SUBSCRIBE").filter(({ subscribe }) => subscribe!.subscription === "s").length - 2
+  })
+
+  it.live("gets all messages, although the topic stays quiet", () =>
+    Effect.gen(function*() {
+      const types = ["shared", "keyShared", "shared", "keyShared"] as const
+      const resubscribes = yield* Effect.forEach(types, replace, { concurrency: "unbounded" })
+      assert.isAtMost(Math.max(...resubscribes), 1)
+    }), 240_000)
+})
