@@ -115,7 +115,10 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
 
   onSubscribed(connection: Connection): void {
     const { serverVersion } = connection
-    const { deps: { consumer: { stallCure }, shared, subscription }, settings: { isPersistent, lastIdLags } } = this
+    const {
+      deps: { consumer: { idleChecks, stallCure }, shared, subscription },
+      settings: { isPersistent, lastIdLags }
+    } = this
     this.furthest = undefined
     this.minutes.begin(subscription.subscribedAt)
     this.sights.onSubscribed()
@@ -123,13 +126,14 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     if (!isPersistent) return
     this.silence.onSubscribed(serverVersion)
     // A last id that lags shows no growth.
-    if (this.deps.consumer.idleChecks && BrokerVersion.leavesOnClosedTopics(serverVersion) && lastIdLags !== true) {
+    if (idleChecks && BrokerVersion.leavesOnClosedTopics(serverVersion) && lastIdLags !== true) {
       this.closedTopic ??= this.makeClosedTopic()
     }
     this.closedTopic?.onSubscribed(connection)
     this.mayWithhold = shared !== undefined &&
       BrokerVersion.strandsChunks(serverVersion)
-    if (this.mayWithhold && (stallCure !== undefined || !this.expectsChunks)) this.oldestEntry.onSubscribed()
+    const looksFromStart = stallCure !== undefined || (idleChecks && !this.expectsChunks)
+    if (this.mayWithhold && looksFromStart) this.oldestEntry.onSubscribed()
   }
 
   private makeClosedTopic(): ClosedTopic {

@@ -17,6 +17,7 @@ import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js
 import * as Limits from "../../chunks/limits.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
 import type { Check, CheckDeps, Sight } from "../check.ts"
+import { minuteMillis } from "../minutes.ts"
 import { EarlyLock } from "./earlyLock.ts"
 import { type Finding, OldestMessage, type Overdue } from "./oldestMessage.ts"
 import { Received } from "./received.ts"
@@ -156,8 +157,10 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
 
   /** Whether nothing suggests chunks, so that a look each minute will do. */
   private get isCalm(): boolean {
-    const { deps: { shared, subscription, timers, watch }, standstill } = this
+    const { deps: { consumer, shared, subscription, timers, watch }, standstill } = this
     if (shared === undefined || watch.expectsChunks || standstill?.knowsOfChunks === true || this.isEager) return false
+    // Without idle checks, an idle consumer must have done its looks by the end of its first minute.
+    if (!consumer.idleChecks && timers.now - subscription.subscribedAt < minuteMillis) return false
     // A consumer that finds a backlog may replace a killed one.
     const { lastAtStart: last, markAtStart, subscribedAt } = subscription
     const mark = this.mark ?? markAtStart
@@ -179,7 +182,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   }
 
   look(sight: Sight): Effect.Effect<number | undefined> {
-    const { chunks, consumer: { stallCure }, position, shared, watch } = this.deps
+    const { chunks, consumer: { idleChecks, stallCure }, position, shared, watch } = this.deps
     this.isWanted = false
     // Other types than Shared deliver a tail, so an explicit `onIncomplete` decides, and a non-durable cursor leaves no backlog.
     const isNeedless = shared?.isLeaving ??
@@ -187,7 +190,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
     if (isNeedless) return Effect.undefined
     // A consumer that may rescue or unload keeps watching for the others.
     const staysOn = shared !== undefined &&
-      (stallCure !== undefined || (watch.rescues && (watch.hasSeenChunk || (this.isCalm && !watch.isQuiet))))
+      (stallCure !== undefined || (watch.rescues && (watch.hasSeenChunk || (idleChecks && this.isCalm))))
     return Effect.map(
       Effect.orElseSucceed(this.examine(sight), (): Next => "lookAgain"),
       (next) => next === "lookAgain" || staysOn || this.isEager ? this.pace.look : undefined
@@ -204,7 +207,6 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
           (yield* Effect.orElseSucceed(view, () => undefined))?.backlog === 0
         return isEmpty && watch.isLongEmpty ? "rest" : yield* last
       }
-      if (watch.isQuiet && watch.arrivals === this.arrivalsAtLook && standstill === undefined) return "rest"
       const positions = isMinute ? yield* calmLast : "unchanged"
       if (positions !== "empty") return positions === "unchanged" ? "lookAgain" : positions
       this.arrivalsAtLook = watch.arrivals
