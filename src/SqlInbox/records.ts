@@ -8,7 +8,8 @@
 import type { Settings } from "../Consumer/settings.ts"
 import { BoundedMap } from "../internal/boundedMap.ts"
 import type { Envelope } from "../Message.ts"
-import { digestOf, originOf, shortDigestOf } from "../Producer/forwarding/likeness.ts"
+import { originOf, shortDigestOf } from "../Producer/forwarding/likeness.ts"
+import { meantDigestOf } from "../Producer/forwarding/ownCopies.ts"
 
 export interface Rows {
   readonly id: string
@@ -33,7 +34,7 @@ const originDigestOf = (origin: string): string => {
 
 /** `id` is in its stored form. */
 export const rowsOf = (id: string, message: Envelope): Rows => {
-  const digest = digestOf(message)
+  const digest = meantDigestOf(message)
   return {
     id,
     described: `${id}\\described`,

@@ -2,6 +2,7 @@
 import { hash } from "node:crypto"
 import * as Content from "../../ClaimCheck/content.ts"
 import * as Framing from "../../ClaimCheck/framing.ts"
+import { isObject, jsonNumber, utf8 } from "../../Codec/plainData.ts"
 import type { Properties } from "../../internal/properties.ts"
 import { baseOf } from "../../TopicName.ts"
 import { property } from "./letterProperties.ts"
@@ -37,6 +38,29 @@ export const digestOf = (message: Original): string | undefined => {
   const framed = Framing.isMarked(payload) ? Framing.parse(payload) : undefined
   const claimed = framed?._tag === "Claim" ? Content.parse(framed.key) : undefined
   return claimed?.sha256.slice(0, digestLength) ?? shortDigestOf(payload)
+}
+
+/** No two such numbers become the same double. */
+const shortNumber = /^-?[\d.]{1,15}(e[+-]?\d\d?)?$/i
+
+const inOneForm = (_: string, value: unknown, context?: { readonly source: string }): unknown =>
+  typeof value === "number" && !shortNumber.test(context!.source)
+    ? jsonNumber(context!.source)
+    : isObject(value)
+    ? Object.fromEntries(Object.keys(value).sort().map((key) => [key, value[key]]))
+    : value
+
+/**
+ * Like {@link digestOf}, but the same for all spellings of one JSON value. A schema may give the keys in another order than the sender's,
+ * and another client may write `5.0` for 5, so a value that is sent on seldom has its first bytes.
+ */
+export const contentDigestOf = (message: Original): string | undefined => {
+  if (!message.payload) return digestOf(message)
+  try {
+    return shortDigestOf(JSON.stringify(JSON.parse(utf8.decode(message.payload), inOneForm)))
+  } catch {
+    return digestOf(message)
+  }
 }
 
 /** Whether it is a retry message or a dead letter. On other topics `REAL_TOPIC` may have been copied from another message. */

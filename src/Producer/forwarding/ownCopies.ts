@@ -1,7 +1,7 @@
 /**
  * Makes a new message of a copy that is sent to its original's own topic, where an inbox would skip it as a duplicate.
  *
- * The copy's id derives from the original's and from its subscription, so a repeat of the send is still a duplicate. If its payload is
+ * The copy's id derives from the original's and from its subscription, so a repeat of the send is still a duplicate. If its content is
  * unchanged, it only postpones that subscription's work. So it also names its original, whose ids the other subscriptions go by.
  */
 import { Buffer } from "node:buffer"
@@ -9,7 +9,7 @@ import { NIL, v5 as uuidV5 } from "uuid"
 import type { Properties } from "../../internal/properties.ts"
 import { baseOf } from "../../TopicName.ts"
 import { property } from "./letterProperties.ts"
-import { digestOf, isLetter, type Original, originOf, settingsOf, shortDigestOf } from "./likeness.ts"
+import { contentDigestOf, digestOf, isLetter, type Original, originOf, settingsOf, shortDigestOf } from "./likeness.ts"
 
 const idProperty = "OUTBOX_ID"
 
@@ -28,12 +28,14 @@ export interface Ids {
   readonly [copyProperty]?: string | undefined
 }
 
-/** What a copy says of its original. That is the first message with this payload, and so no such copy itself. */
+/** What a copy says of its original. That is the first message with this content, and so no such copy itself. */
 interface Source extends Ids {
   /** The subscription that has sent the copy. */
   readonly subscription: string
   /** The digest of the original's payload. */
   readonly payload: string
+  /** The digest of its content, which the copy must have too. */
+  readonly content: string
   /** The digest of the copy's topic and ids. Properties get passed on, and this one means nothing on another message. */
   readonly copy: string
 }
@@ -48,7 +50,8 @@ const isOptionalText = (value: unknown) => value === undefined || typeof value =
 const sourceIn = (properties: Properties, topic: string): Source | undefined => {
   try {
     const source: Source = JSON.parse(properties[sourceProperty])
-    return source.copy === sealOf(topic, properties) && [source[idProperty], source[copyProperty]].every(isOptionalText)
+    return source.copy === sealOf(topic, properties) && typeof source.payload === "string" &&
+        [source[idProperty], source[copyProperty]].every(isOptionalText)
       ? source
       : undefined
   } catch {
@@ -56,11 +59,11 @@ const sourceIn = (properties: Properties, topic: string): Source | undefined => 
   }
 }
 
-/** Undefined unless the message is a copy with its original's payload. */
+/** Undefined unless the message is a copy with its original's content. */
 const sourceOf = (message: Original): Source | undefined => {
   if (message.properties[sourceProperty] === undefined) return undefined
   const source = sourceIn(message.properties, originOf(message))
-  return source?.payload === digestOf(message) ? source : undefined
+  return source !== undefined && source.content === contentDigestOf(message) ? source : undefined
 }
 
 /** A reader has none, because its subscription has another name after each start. */
@@ -69,14 +72,35 @@ const subscriptionOf = (message: Original): string | undefined => {
   return subscribe?.durable === true ? subscribe.subscription : undefined
 }
 
-/** The ids that a message has for its receiver. Those of another subscription's copy are its original's. */
-export const idsOf = (message: Original): Ids => {
+/** Undefined unless the message is such a copy by another subscription than its receiver's. It then stands for its original. */
+const foreignSourceOf = (message: Original): Source | undefined => {
   const source = sourceOf(message)
-  if (source === undefined) return message.properties
+  if (source === undefined) return undefined
   const ofLetter = isLetter(message) ? message.properties[property.realSubscription] : undefined
-  return source.subscription === (ofLetter ?? subscriptionOf(message))
+  return source.subscription === (ofLetter ?? subscriptionOf(message)) ? undefined : source
+}
+
+/** The ids that a message has for its receiver. */
+export const idsOf = (message: Original): Ids => {
+  const source = foreignSourceOf(message)
+  return source === undefined
     ? message.properties
     : { [idProperty]: source[idProperty] ?? message.properties[idProperty], [copyProperty]: source[copyProperty] }
+}
+
+/** The digest of the payload that a message has for its receiver. */
+export const meantDigestOf = (message: Original): string | undefined =>
+  foreignSourceOf(message)?.payload ?? digestOf(message)
+
+/**
+ * The properties with which a message is passed on. A durable subscription passes another one's copy on as its original, so that the next
+ * inbox sees a duplicate. A reader may be moving a topic, whose waiting copies must stay new.
+ */
+export const propertiesToPassOn = (message: Original): Properties => {
+  const ids = subscriptionOf(message) === undefined ? message.properties : idsOf(message)
+  if (ids === message.properties) return message.properties
+  const entries = Object.entries({ ...message.properties, ...ids, [sourceProperty]: undefined })
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined)) as Properties
 }
 
 /** The ids that an inbox's option `id` has given. */
@@ -110,19 +134,22 @@ export const idsOfCopy = (original: Original, given: Properties, topic: string):
   const next = (id: string) => uuidOf(`${subscription ?? ""} ${id}`)
   const [known, inboxId] = [subscription === undefined ? original.properties : idsOf(original), inboxIds.get(original)]
   const outboxId = known[idProperty] === undefined ? undefined : next(known[idProperty])
-  const hasOwnId = given[idProperty] !== original.properties[idProperty] && given[idProperty] !== outboxId
+  const hasOwnId = ![original.properties[idProperty], known[idProperty]].includes(given[idProperty]) &&
+    given[idProperty] !== outboxId
   const ids = {
     ...(outboxId !== undefined && !hasOwnId && { [idProperty]: outboxId }),
     ...(inboxId !== undefined && { [copyProperty]: `${uuidOf(inboxId)} ${next(copyIdOf(known, inboxId) ?? "")}` })
   }
   const payload = subscription === undefined || hasOwnId ? undefined : digestOf(original)
   if (subscription === undefined || payload === undefined) return ids
-  const first: Ids = sourceOf(original) ?? original.properties
+  const earlier = sourceOf(original)
+  const first: Ids = earlier ?? original.properties
   const source: Source = {
     subscription,
     [idProperty]: first[idProperty],
     [copyProperty]: first[copyProperty],
-    payload,
+    payload: earlier?.payload ?? payload,
+    content: earlier?.content ?? contentDigestOf(original)!,
     copy: sealOf(topic, { ...given, ...ids })
   }
   return { ...ids, [sourceProperty]: JSON.stringify(source) }

@@ -7,6 +7,7 @@ import { markPassedOn } from "../passedOnIds.ts"
 import type { Producer } from "../producer.ts"
 import { addedToLetters } from "./letterProperties.ts"
 import type { Original } from "./likeness.ts"
+import { propertiesToPassOn } from "./ownCopies.ts"
 
 /** What a copy takes from a received message. */
 interface Received extends Original {
@@ -31,7 +32,7 @@ export const optionsOfCopy = (message: Received): CopyOptions => ({
   eventTime: message.eventTime,
   properties: markPassedOn(
     message,
-    Object.fromEntries(Object.entries(message.properties).filter(([name]) => !addedToLetters.has(name)))
+    Object.fromEntries(Object.entries(propertiesToPassOn(message)).filter(([name]) => !addedToLetters.has(name)))
   )
 })
 
