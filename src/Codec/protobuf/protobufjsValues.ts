@@ -25,8 +25,13 @@ const isByte = (item: unknown): boolean => typeof item === "number" && (item & 2
 const checkedBytes = (value: unknown): unknown => {
   // Unlike `every`, `findIndex` visits the holes of a list.
   if (isUint8Array(value) || (Array.isArray(value) && value.findIndex((item) => !isByte(item)) < 0)) return value
-  return (typeof value === "string" ? bytesOfBase64(value) : undefined) ??
-    mismatch("expected a Uint8Array, a list of bytes or exact base64; send a text as Buffer.from(text)")
+  // PostgreSQL and MIME break base64 into lines.
+  return (typeof value === "string" ? bytesOfBase64(value.replaceAll(/\r?\n/g, "")) : undefined) ??
+    mismatch(
+      "expected a Uint8Array, a list of bytes or exact base64; " +
+        `send Buffer.from(text, "base64") for any other base64, also without padding or for URLs, ` +
+        `and Buffer.from(text, "utf8") only for plain text`
+    )
 }
 
 const isHalf = (half: unknown): half is number =>

@@ -43,6 +43,17 @@ describe.each([Codec.protobuf, Codec.protobufNative])("a protobufjs type, with c
     for (const raw of ["", []]) assert.strictEqual(encode(codec, { list: [raw] }), "1200")
   })
 
+  it.each(["\n", "\r\n"])("sends base64 whose lines end with %j", (end) => {
+    const bytes = Buffer.alloc(100, "\xfb\xff", "latin1")
+    const raw = bytes.toString("base64").replace(/.{1,76}/g, `$&${end}`)
+    assert.strictEqual(encode(codec, { raw }), encode(codec, { raw: bytes }))
+  })
+
+  it.each(["+/8", "-_8", "-_8=", "+/ 8="])("gives advice that keeps the bytes of the base64 %j", (raw) => {
+    assert.include(whyNotEncoded(codec, { raw }), `Buffer.from(text, "base64") for any other base64`)
+    assert.strictEqual(encode(codec, { raw: Buffer.from(raw, "base64") }), "0a02fbff")
+  })
+
   it("refuses a Long that its field would give another value", () => {
     assert.include(
       whyNotEncoded(codec, { signed: Long.MAX_UNSIGNED_VALUE }),
