@@ -77,6 +77,9 @@ const tryJson = (type: Type, json: unknown, depth: number): Uint8Array | undefin
   return fits ? bytes : undefined
 }
 
+/** Whether some JSON could be a default of the type. */
+export const fitsType = (type: Type, json: unknown): boolean => tryJson(type, json, 0) !== undefined
+
 /**
  * Encodes a field's default. Undefined if it has no valid default. A union's default uses the first branch that it
  * fits.

@@ -28,6 +28,8 @@ export interface ValueCheck {
    * parts just as their JSON has them.
    */
   readonly ofValues: (shape: Shape) => Check | undefined
+  /** Whether the JSON for one of the definition's types passes. */
+  readonly allows: (part: Type, json: unknown) => boolean
 }
 
 const integerCheckOf = (kind: "int" | "long"): Check => {
@@ -142,6 +144,15 @@ export const valueCheckOf = (root: Type, readers: Readers, level: Level): ValueC
     }
   }
 
+  const allows = (part: Type, json: unknown): boolean => {
+    try {
+      checkOf(part)?.(json)
+      return true
+    } catch {
+      return false
+    }
+  }
+
   const check = checkOf(root)
-  return check && { check, ofValues: (shape) => isLikeJson(shape, root) ? checkOf(root, shape) : undefined }
+  return check && { allows, check, ofValues: (shape) => isLikeJson(shape, root) ? checkOf(root, shape) : undefined }
 }

@@ -7,6 +7,7 @@
  */
 import * as Effect from "effect/Effect"
 import { EncodeError } from "../../PulsarError.ts"
+import type { Type } from "../avro/type.ts"
 import type { ValueCheck } from "../json/valueCheck.ts"
 import { Mismatch, problemOf } from "../mismatch.ts"
 import type { Codec } from "../model.ts"
@@ -88,7 +89,7 @@ export interface TopicRules<A> {
   /** Writes by a stored schema. The result's `schemaInfo` describes its bytes, also where a part of a pair keeps its own form. */
   readonly writeBy: (stored: SchemaInfo, readers?: Versions) => Writing<A> & Partial<Defined<A>>
   /** Writes the codec's own JSON, for a producer without a schema, and refuses what a check of the topic's definition does. */
-  readonly checkedBy?: ((values: ValueCheck) => Writing<A>) | undefined
+  readonly checkedBy?: ((values: ValueCheck | undefined, type: Type) => Writing<A>) | undefined
   /** Finds the times whose unit differs from a stored schema's. Undefined for a codec without times. */
   readonly unitConflicts: ((stored: SchemaInfo) => ReadonlyArray<UnitConflict>) | undefined
   /**
@@ -169,7 +170,7 @@ export const wrapWithRules = <A, I, C extends Defined<any> & Rewriting>(
   return withRules(wrap(inner), {
     ...rules,
     writeBy: (...topic) => wrap({ ...inner, ...rules.writeBy(...topic) }),
-    checkedBy: (values) => wrap({ ...inner, ...rules.checkedBy?.(values) }),
+    checkedBy: (...topic) => wrap({ ...inner, ...rules.checkedBy?.(...topic) }),
     inUnitsOf: (...topic) => wrap({ ...inner, ...rules.inUnitsOf?.(...topic) }),
     forStored: rules.forStored && (() => wrapWithRules(forStored(inner as Codec<any>), wrap))
   })

@@ -194,8 +194,8 @@ export const chooseDefinition = <A>(codec: Codec<A>, versions: ReadonlyArray<Sch
     return { codec, obstacles: [], misreadings: [], times: [] }
   }
   if (own === undefined) {
-    const [values] = jsonTypesOf([payloadSchemaOf(latest)]).map((type) => valueCheckOf(type, [], "integers"))
-    const checked = values && rules?.checkedBy?.(values)
+    const [type] = jsonTypesOf([payloadSchemaOf(latest)])
+    const checked = type && rules?.checkedBy?.(valueCheckOf(type, [], "integers"), type)
     const obstacles = schemalessConflictsOf(codec.contentType, latest)
     return { codec: checked ? { ...codec, encode: checked.encode } : codec, obstacles, misreadings: [], times: [] }
   }

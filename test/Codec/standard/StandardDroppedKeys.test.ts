@@ -8,16 +8,46 @@ import { type AnySchema, assertRefused, assertStored, clean, passwordHash, row, 
 
 const drop = ({ passwordHash: _hash, ...others }: any): any => others
 
+class Priced {
+  readonly price: string
+  constructor({ price }: any) {
+    this.price = price
+  }
+}
+
+class Login extends Priced {
+  readonly #hash: string
+  constructor(it: any) {
+    super(it)
+    this.#hash = it.passwordHash
+  }
+  matches(hash: string) {
+    return hash === this.#hash
+  }
+}
+
 describe.each(eachLibrary)("a transform of %s", (_, library) => {
   const { list, literal, nullable, object, optional, record, text, transform } = library
   const account = object({ price: text, passwordHash: optional(nullable(text)) })
   const user = transform(account, drop)
+  const pick = ({ nick, price }: any) => ({ price, nick })
+  const withNick = object({ price: text, nick: optional(text), passwordHash: text })
 
   it.each<[string, AnySchema, unknown?, string?]>([
     ["of an object", user],
     ["of a record", transform(record(text), drop)],
     ["of a rest with a type", transform(library.withRest({ price: text }), drop)],
     ["by picking the others", transform(account, ({ price }) => ({ price }))],
+    ["by picking an absent field too", transform(withNick, pick)],
+    ["by picking an absent entry too", transform(record(text), pick)],
+    [
+      "by picking an absent field of a field",
+      transform(object({ a: object({ nick: optional(text) }), passwordHash: text }), ({ a }) => ({
+        a: { nick: a.nick }
+      })),
+      { a: {}, passwordHash }
+    ],
+    ["by an instance without methods", transform(account, (it) => new Priced(it))],
     ["in place", transform(record(text), (it) => (delete it.passwordHash, it))],
     ["by undefined", transform(account, (it) => ({ ...it, passwordHash: undefined }))],
     ["by the schema after it", library.pipe(account, same, object({ price: text }))],
@@ -49,6 +79,28 @@ describe.each(eachLibrary)("a transform of %s", (_, library) => {
     "may not merely drop a key: %s",
     (_, schema, value = row, path = "passwordHash") => assertRefused(schema, value, `drops the key ${path},`, ".omit()")
   )
+
+  describe("on one side of an intersection", () => {
+    const value = { ...row, note: "n" }
+    const side = library.isLooseByDefault ? library.loose : object
+    const user = transform(side({ price: text, passwordHash: text }), drop)
+
+    it("may not merely drop a key", async () => {
+      const other = side({ note: text })
+      await assertRefused(library.both(user, other), value, "drops the key passwordHash")
+      await assertRefused(library.both(other, user), value, "drops the key passwordHash")
+      const nested = library.both(side({ a: user }), side({ a: other }))
+      await assertRefused(nested, { a: value }, "drops the key a.passwordHash")
+    })
+
+    // ArkType has no sides at run time: it merges them in front of the morph.
+    if (library.isLooseByDefault) return
+    it("may drop a key that the other side keeps or renames", async () => {
+      const other = object({ passwordHash: text, note: text })
+      await assertStored(library.both(user, other), value)
+      await assertStored(library.both(user, transform(other, (it) => ({ hash: it.passwordHash }))), value)
+    })
+  })
 
   it.each([null, "", undefined, [], {}])(
     "may drop a key whose value is %j",
@@ -85,6 +137,8 @@ describe.each(eachLibrary)("a transform of %s", (_, library) => {
       ...clean,
       a: clean
     }],
+    ["makes an instance whose methods may use the key", transform(account, (it) => new Login(it))],
+    ["takes out one field", transform(account, (it) => it.price)],
     ["filters a list", transform(list(account), (it) => it.slice(1)), [row, clean]],
     ["sorts a list", transform(list(account), (it) => it.toReversed()), [row, clean]]
   ])("gets its input as it was sent if it %s", (_, schema, value = row) => assertStored(schema, value))

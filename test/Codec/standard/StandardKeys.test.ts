@@ -243,6 +243,18 @@ describe("a message of ArkType's default objects", () => {
     ["a record", type({ "[string]": Priced }), { a: row }, { a: clean }],
     ["a record of some keys", type({ "[string.uuid]": Priced }), { [id]: row, passwordHash }, { [id]: clean }],
     [
+      "several signatures",
+      type({ price: "string", "[/^x-/]": "string", "[/^y-/]": "string" }),
+      { ...row, "y-a": "a" },
+      { ...clean, "y-a": "a" }
+    ],
+    [
+      "several signatures for one key",
+      type({ "[/^x/]": Priced, "[/y$/]": { "at?": "Date" } }),
+      { xy: { ...row, at: new Date(0) }, x: row, passwordHash },
+      { xy: { ...clean, at: new Date(0) }, x: clean }
+    ],
+    [
       "a recursion",
       scope({ a: { price: "string", "next?": "a" } }).export().a,
       { ...row, next: row },
@@ -256,11 +268,39 @@ describe("a message of ArkType's default objects", () => {
   it("holds the further keys that it declares", () =>
     assertStored(type({ price: "string", "[string]": "unknown" }), row))
 
+  it("loses the fields of a member that another one covers, unless that declares further keys or excludes the tag", async () => {
+    const [paid, value] = [type({ tag: "'paid'", cents: "number" }), { tag: "paid", cents: 5 }]
+    await assertStored(paid.or({ tag: "string" }), value, { tag: "paid" })
+    await assertStored(paid.or({ tag: "string", "[string]": "unknown" }), value)
+    const excluding = paid.or({ tag: type("string").narrow((it) => it !== "paid") })
+    await assertStored(excluding, { ...value, passwordHash }, value)
+    await assertStored(excluding, { tag: "new", passwordHash }, { tag: "new" })
+  })
+
+  it("is refused for bytes in place of an object", () =>
+    assertRefused(type({ "a?": "string" }), new ArrayBuffer(1), "JSON has no ArrayBuffer"))
+
   it("is refused, and doesn't lose a key, if only a schema after a morph declares it", async () => {
     const schema = type({ a: Priced }).pipe(same, type({ a: { price: "string", "note?": "string" } }))
     await assertRefused(schema, { a: { ...clean, note: "n" } }, "would get the key a.note")
     await assertStored(schema, { a: row }, { a: clean })
   })
+})
+
+describe.each(eachLibrary)("an object of %s whose fields are optional", (_, { loose, object, optional, text }) => {
+  const fields = { trace: optional(text), message: optional(text) }
+
+  it.each([
+    ["Map", new Map([["trace", "1"]])],
+    ["Set", new Set(["trace"])],
+    ["Headers", new Headers({ trace: "1" })],
+    ["URLSearchParams", new URLSearchParams({ trace: "1" })],
+    ["Promise", Promise.resolve({ trace: "1" })]
+  ])("refuses a %s, whose content is not in its fields", async (name, a) => {
+    for (const it of [object, loose]) await assertRefused(object({ a: it(fields) }), { a }, `JSON has no ${name};`)
+  })
+
+  it("takes the fields of an Error", () => assertStored(object(fields), new Error("far"), { message: "far" }))
 })
 
 describe("a message of another library", () => {

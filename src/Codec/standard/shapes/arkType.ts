@@ -11,7 +11,7 @@ import {
   type Step,
   wrapperOf
 } from "./builders.ts"
-import type { Shape } from "./shape.ts"
+import { anything, type Shape } from "./shape.ts"
 
 /** An optional field or item. `holder` has its default, if there is one. */
 const optionalOf = (node: Node, holder: Node): Shape =>
@@ -26,19 +26,27 @@ const ofSequence = (schema: Node, { postfix, tuple, variadic }: Node): Shape => 
   return { kind: "list", schema, items, others: variadic ? shapeOfArkType(variadic) : "refuse" }
 }
 
+/** The value of a key that some signatures cover. Their types may be disjoint, so only the run of the whole object checks them. */
+const entryOf = (signatures: ReadonlyArray<Node>): Shape => {
+  const members = signatures.map((it) => shapeOfArkType(it.value))
+  return members.length === 1 ? members[0] : { kind: "intersection", schema: anything.schema, members }
+}
+
 const ofStructure = (schema: Node, { index = [], props, sequence, undeclared }: Node): Shape => {
   if (sequence !== undefined) return ofSequence(schema, sequence)
-  const isPartial = index.some((it: Node) => it.signature.domain !== "string")
-  // The shapes have no words for a key that several signatures cover.
-  if (isPartial && index.length > 1) return { kind: "foreign", schema }
   const fieldOf = ({ inner, key, kind, value }: Node) =>
     [key, kind === "required" ? shapeOfArkType(value) : optionalOf(value, inner)] as const
   const fields = () => props.map(fieldOf)
   const others = undeclared === "delete" ? "drop" : undeclared === "reject" ? "refuse" : "ignore"
   if (index.length === 0) return objectOf(schema, fields, others)
-  const [{ signature }, entry] = [index[0], shapeOfArkType(index[0].value)]
-  const record = { ...objectOf(schema, fields, entry), takesLists: props.length === 0 }
-  return isPartial ? { ...record, othersFor: (key) => signature.allows(key) ? entry : others } : record
+  const signatures: ReadonlyArray<Node> = index
+  const record = { ...objectOf(schema, fields, entryOf(signatures)), takesLists: props.length === 0 }
+  if (signatures.every((it) => it.signature.domain === "string")) return record
+  const othersFor = (key: string) => {
+    const covering = signatures.filter((it) => it.signature.allows(key))
+    return covering.length === 0 ? others : entryOf(covering)
+  }
+  return { ...record, othersFor }
 }
 
 const ofMorph = (schema: Node, { children: [first], morphs }: Node): Shape => {

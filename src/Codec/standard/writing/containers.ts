@@ -149,6 +149,16 @@ const noFields: ReadonlyMap<string, Shape> = new Map()
 const ofAnything = { fields: () => noFields, items: [], others: anything }
 const withoutKeys = { fields: () => noFields, items: [], others: "refuse" } as const
 
+/**
+ * Whether an object reads its fields from a built-in instance, such as the `message` of an Error. A collection or a promise has its
+ * content elsewhere, so an optional field would be lost. ArkType asks for the whole instance, so that must have one of the fields.
+ */
+const picksFields = (object: Keyed | undefined, { functionGets, value }: Part): boolean => {
+  if (functionGets === "raw" || (object?.others !== "drop" && object?.others !== "ignore")) return false
+  const [names, has] = [object.fields().keys(), (key: PropertyKey) => key in (value as object)]
+  return has(Symbol.iterator) || has("then") ? names.every(has) : object.others === "drop" || names.some(has)
+}
+
 /** Writes a part whose value is an object or a list. */
 export const writeContainer = (write: Write, shape: Shape, part: Part): Soon<unknown> => {
   const { functionGets, value } = part
@@ -164,9 +174,7 @@ export const writeContainer = (write: Write, shape: Shape, part: Part): Soon<unk
     return writeList(write, list, part)
   }
   const object = shape.kind === "object" ? shape : undeclared
-  // An object that picks its fields reads them from any instance, such as the `message` of an Error.
-  const picksFields = (object?.others === "drop" || object?.others === "ignore") && functionGets !== "raw"
-  if (!picksFields && isInstance(value) && classOf(value) !== "Object") {
+  if (isInstance(value) && classOf(value) !== "Object" && !picksFields(object, part)) {
     throw unwritable(part, `JSON has no ${classOf(value)}; use a plain object, an array or text`)
   }
   if (object !== undefined) return hasForm(part) ? writeForm(write, object, part) : writeObject(write, object, part)

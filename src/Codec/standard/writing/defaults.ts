@@ -18,7 +18,7 @@ import { awaited, runSteps, type Soon, type Steps } from "../soon.ts"
 import { read } from "../validation.ts"
 import { copyGiven } from "./copies.ts"
 import { replaced } from "./forms.ts"
-import type { Part, Write } from "./part.ts"
+import { keysOf, type Part, type Write } from "./part.ts"
 import { changedByJson, Refusal, unstorableDefault } from "./refusals.ts"
 import { acceptsGiven, acceptsJson, readingOf } from "./runs.ts"
 
@@ -92,14 +92,16 @@ export const isNothingFor = (shape: Shape, { functionGets, staysEmpty, value }: 
 
 /**
  * What a function makes of `undefined` or `null` is a default too, and takes the place of their `json`. Nobody can tell whether it is a
- * constant, so one that `shape` doesn't read back is left to the consumers.
+ * constant, so one that `shape` doesn't read back, or that doesn't fit the definition, is left to the consumers.
  */
 export function* writeMade(write: Write, shape: Shape, part: Part, json: unknown): Steps<unknown> {
   if (!isNullish(json)) return json
   const made = yield* readingOf(shape, json)
   if (made.problem !== undefined || isNullish(made.value)) return json
   const stored = yield* storedFormOf(write, shape, part, { value: made.value, isInput: false, isRestored: true })
-  return stored === undefined ? json : stored.json
+  return stored === undefined || part.send.hasRoomFor?.(keysOf(part), made.value, stored.json) === false
+    ? json
+    : stored.json
 }
 
 interface Attempt {

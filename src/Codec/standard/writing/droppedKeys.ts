@@ -6,9 +6,9 @@
 import { isObjectOrArray } from "effect/Predicate"
 import { isDeepStrictEqual } from "node:util"
 import { ownField, type PlainObject } from "../../plainData.ts"
-import { isPlain } from "../json.ts"
+import { isInstance, isPlain } from "../json.ts"
 import { valueAt } from "../paths.ts"
-import { coreOf, declarersOf, fieldsNamed, type FunctionShape, restFor, type Shape } from "../shapes/shape.ts"
+import { coreOf, declarersOf, fieldsNamed, restFor, type Shape } from "../shapes/shape.ts"
 import type { Steps } from "../soon.ts"
 import type { Verdict } from "../validation.ts"
 import { type Call, keysOf } from "./part.ts"
@@ -17,9 +17,23 @@ import { readingOf } from "./runs.ts"
 
 type Keys = ReadonlyArray<string | number>
 
-/** Whether both are plain objects, or lists of one length. A shorter list has been filtered, so its items can't be paired. */
+/** Whether an instance is only its fields. A method or a getter might use a key that it keeps in a private field. */
+const isBareInstance = (value: unknown): boolean => {
+  if (!isInstance(value) || Reflect.ownKeys(value as object).length !== Object.keys(value as object).length) {
+    return false
+  }
+  let prototype = Object.getPrototypeOf(value)
+  while (prototype !== null && Reflect.ownKeys(prototype).every((key) => key === "constructor")) {
+    prototype = Object.getPrototypeOf(prototype)
+  }
+  return prototype === null || Object.getPrototypeOf(prototype) === null
+}
+
+const isData = (value: unknown): boolean => isPlain(value) || isBareInstance(value)
+
+/** Whether both are objects of mere data, or lists of one length. A shorter list has been filtered, so its items can't be paired. */
 const areAlike = (a: unknown, b: unknown): boolean =>
-  Array.isArray(a) ? Array.isArray(b) && a.length === b.length : isPlain(a) && isPlain(b)
+  Array.isArray(a) ? Array.isArray(b) && a.length === b.length : isData(a) && isData(b)
 
 const isEmpty = (json: unknown): boolean =>
   json === null || json === "" || (isObjectOrArray(json) && Object.keys(json).length === 0)
@@ -44,9 +58,10 @@ const shapesAt = (shapes: ReadonlyArray<Shape>, key: string): ReadonlyArray<Shap
 const missingKeysOf = (shapes: ReadonlyArray<Shape>, json: unknown, output: unknown): ReadonlyArray<Keys> => {
   if (!areAlike(json, output)) return []
   const [before, after, isList] = [json as PlainObject, output as PlainObject, Array.isArray(json)]
-  // A declared key may be a constant default, which the message needn't hold.
+  // A field may have a constant default, which the message needn't hold. An absent entry of a record may have been picked.
   const isNew = (key: string) =>
-    !Object.hasOwn(before, key) && fieldsNamed(shapes.flatMap(declarersOf), key).length === 0
+    !Object.hasOwn(before, key) &&
+    (after[key] === undefined ? shapesAt(shapes, key) : fieldsNamed(shapes.flatMap(declarersOf), key)).length === 0
   if (Object.keys(after).some(isNew)) return []
   return Object.keys(before).flatMap((key): ReadonlyArray<Keys> => {
     const [given, made] = [before[key], ownField(after, key)]
@@ -63,7 +78,7 @@ const isRestOf = (input: unknown, output: unknown): boolean => {
   if (!areAlike(input, output)) return isDeepStrictEqual(input, output)
   const [before, after] = [input as PlainObject, output as PlainObject]
   return Object.keys(after).every((key) =>
-    Object.hasOwn(before, key) && (after[key] === undefined || isRestOf(before[key], after[key]))
+    after[key] === undefined || (Object.hasOwn(before, key) && isRestOf(before[key], after[key]))
   ) && !Object.keys(before).some((key) => !Object.hasOwn(after, key) && isDeepStrictEqual(before[key], after))
 }
 
@@ -73,14 +88,24 @@ export const droppedKeyOf = (shape: Shape, json: unknown, input: unknown, output
   return keys !== undefined && isRestOf(input, output) ? keys : undefined
 }
 
-function* droppedBy(shape: FunctionShape, json: unknown, output: unknown): Steps<Keys | undefined> {
+/** `missing` has the keys that `output` lacks. In an intersection, `json` and `output` have the keys of the other sides too. */
+function* droppedBy(
+  { part, shape }: Call,
+  json: unknown,
+  output: unknown,
+  missing: ReadonlyArray<Keys>
+): Steps<Keys | undefined> {
   const { inner } = shape
   // zod's `overwrite` is a part of the schema that it follows, so that schema can't run without it.
   const input: Verdict<unknown> = inner.schema === shape.schema ? { value: json } : yield* readingOf(inner, json)
-  if (input.problem !== undefined || droppedKeyOf(shape, json, input.value, output) === undefined) return undefined
+  if (input.problem !== undefined) return undefined
+  const given = missing.filter((it) => valueAt(input.value, it) !== undefined)
+  if (given.length === 0 || (part.sides === undefined && !isRestOf(input.value, output))) return undefined
   // Another function around this one may have moved the key.
   const own = yield* readingOf(shape, json)
-  return own.problem === undefined ? droppedKeyOf(shape, json, input.value, own.value) : undefined
+  if (own.problem !== undefined || !isRestOf(input.value, own.value)) return undefined
+  const dropped = new Set(missingKeysOf([shape], json, own.value).map((it) => JSON.stringify(it)))
+  return given.find((it) => dropped.has(JSON.stringify(it)))
 }
 
 /** `whole` is the JSON of the message, and `result` is what the whole schema has made of it. It doesn't throw. */
@@ -89,12 +114,14 @@ export function* refusalForDrops(
   whole: unknown,
   result: unknown
 ): Steps<Refusal | undefined> {
-  for (const { part, shape } of calls) {
+  for (const call of calls) {
+    const { part, shape } = call
     try {
       const place = keysOf(part)
       const [json, output] = [valueAt(whole, place), valueAt(result, place)]
-      if (missingKeysOf([shape], json, output).length === 0) continue
-      const keys = yield* droppedBy(shape, json, output)
+      const missing = missingKeysOf([shape, ...part.sides ?? []], json, output)
+      if (missing.length === 0) continue
+      const keys = yield* droppedBy(call, json, output, missing)
       if (keys !== undefined) return droppedKey(part, keys)
     } catch (thrown) {
       return refusalOf(thrown, part)

@@ -1,4 +1,5 @@
 /** A part of the value that is being sent, with what the schemas around it mean for its JSON. */
+import type { RoomCheck } from "../definitionRoom.ts"
 import { shownPath } from "../paths.ts"
 import type { AnySchema, FunctionShape, Shape } from "../shapes/shape.ts"
 import type { Soon } from "../soon.ts"
@@ -6,6 +7,8 @@ import type { Soon } from "../soon.ts"
 export interface Send {
   readonly schema: AnySchema
   readonly value: unknown
+  /** Undefined unless an Avro definition describes the JSON. */
+  readonly hasRoomFor: RoomCheck | undefined
   /** Whether a `Date` or a `bigint` has become text. */
   hasText: boolean
   /** The functions that get an object or a list, the inner ones first. */
@@ -14,7 +17,7 @@ export interface Send {
 
 export interface Call {
   readonly shape: FunctionShape
-  readonly part: Place
+  readonly part: Part
 }
 
 export interface Place {
