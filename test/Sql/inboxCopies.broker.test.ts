@@ -25,7 +25,7 @@ const ids: Record<string, Id> = {
 
 const stage = Effect.fnUntraced(function*(id?: Id, payment = "payment") {
   const [first, sql] = [textTopic(), yield* SqlClient.SqlClient]
-  const worker = Effect.fnUntraced(function*(name: string, topic = first) {
+  const worker = Effect.fnUntraced(function*(name: string, topic: typeof first = first) {
     const deadLetter = { retryTopic: `${topic.name}-${name}-later`, initialSubscription: false } as const
     const consumer = yield* Consumer.make({ topic, subscription: name, type: "shared", deadLetter })
     const inbox = yield* SqlInbox.make<string>({ name: topic === first ? name : topic.name, id })
