@@ -3,7 +3,7 @@
  * it once it is closed. After a reconnect it resumes after the last message that it delivered.
  *
  * A reader has no acknowledgements, and a reconnect to the same cluster repeats no message. If your application must
- * not lose a message when it stops while processing it, use a consumer, or store the position yourself.
+ * not lose a message when it stops while processing it, use a consumer, or store the reader's `checkpoint`.
  */
 import * as Clock from "effect/Clock"
 import type * as Config from "effect/Config"
@@ -26,6 +26,7 @@ import { receivingRules } from "./Consumer/optionRules.ts"
 import type { Destination } from "./Consumer/position.ts"
 import * as TopicPosition from "./Consumer/position.ts"
 import type { ConsumerSession } from "./Consumer/session/interfaces.ts"
+import * as Topics from "./Consumer/topics.ts"
 import type * as Encryption from "./Encryption.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Delivery, Message } from "./Message.ts"
@@ -35,11 +36,12 @@ import type { Size } from "./options/size.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { type Excuse, makeAdmission } from "./Reader/admission.ts"
+import { destinationOf, unfitForPartitions, unfitForTopics } from "./Reader/checkpoints.ts"
 import { type After, errorOf, type Omission, type Queued, Reports } from "./Reader/omissions.ts"
 import { type Deps as PositionDeps, ReaderPosition } from "./Reader/readerPosition.ts"
 import { makeStreams } from "./Reader/readerStreams.ts"
-import { classicReading, noCheckpoint, type Reading, startsOf } from "./Reader/reading.ts"
-import { areScalable, ScalableReading } from "./Reader/segments/reading.ts"
+import { classicReading, type Reading, startsOf } from "./Reader/reading.ts"
+import { areScalable, ofClassicTopics, ScalableReading } from "./Reader/segments/reading.ts"
 import { makeTaking } from "./Reader/taking.ts"
 import { makeTopicEnd } from "./Reader/topicEnd.ts"
 import type { Readable } from "./Topic.ts"
@@ -57,11 +59,13 @@ export interface Options<A> {
   /** The topic or topics to read, but no pattern. See the consumer's option `topic`. */
   readonly topic: Readable<A> | ReadonlyArray<Readable<A>>
   /**
-   * Where to start: `"earliest"`, `"latest"`, a message id or a time. A time is a `Date`, milliseconds since 1970 or
+   * Where to start: `"earliest"`, `"latest"`, a `Checkpoint`, a message id or a time. A time is a `Date`, milliseconds since 1970 or
    * `{ ago: "2 hours" }`, and selects the messages published then or later. Pass an Effect `DateTime` as
    * `DateTime.toEpochMillis(time)`. A message id belongs to one partition of one topic. With several partitions or
-   * topics, pass a function that returns the position for each. On a scalable topic a `Checkpoint` takes the place of a
-   * message id.
+   * topics, pass a function that returns the position for each. A scalable topic takes no message id.
+   *
+   * A partition that a checkpoint lacks is read from its beginning. A checkpoint with a topic or a partition that the reader
+   * lacks is an `InvalidConfigError`. That of a scalable topic doesn't name its topic.
    *
    * If a chunked message begins before the start id and ends after it, the reader goes back for its earlier chunks.
    * With `readCompacted`, a time before the stored messages reads the compacted topic from its beginning.
@@ -74,7 +78,7 @@ export interface Options<A> {
   readonly start: Destination | Checkpoint
   /**
    * Whether to read the message that `start` names: the message with that id, or with `"latest"` the topic's last
-   * message. Default false: reading starts after it.
+   * message. Default false: reading starts after it. A checkpoint ignores it.
    *
    * With `"latest"`, a reader gets no last message if an unfinished upload follows it, although `hasNext` is true.
    */
@@ -125,20 +129,22 @@ export interface Options<A> {
   /**
    * What happens if the broker has certainly deleted messages before the reader got them. With `"fail"`, the default, one read fails
    * with a `MessagesMissedError`, after the earlier messages. The next read goes on. With `"skip"` the reader only warns.
+   * With `"failInDoubt"` a read also fails wherever the reader would only warn of a loss, so it fails for the false alarms below too.
    *
    * The reader can be sure of a loss only if it has seen the id of one of the deleted messages. It learns the id of the
-   * topic's last message when it starts, and again when `messagesToEnd` starts. When it isn't sure, it only warns with
+   * topic's last message when it starts, and again when `messagesToEnd` starts. A start or seek gives such an id if it is
+   * `inclusive` or lies inside a batch, except with `readCompacted`. When the reader isn't sure, it only warns with
    * `reader_missed_messages`. That is the case before Pulsar 3.2.3, and at any other gap in the ids, which may have
    * held only a transaction's marker.
    *
-   * It also warns if the broker has deleted the message at its start id, or the last one that it got before an outage,
+   * It also warns if the broker has deleted the message after which it starts, or the last one that it got before an outage,
    * even if it has missed nothing. After an outage it can warn for a partition that has had no message, because the
    * broker deletes an empty ledger whatever the retention.
    *
    * If a TTL moves a slow reader's cursor forward, the reader goes back for the messages that are still stored. With
    * transactions it notices that move only while it has unread messages queued.
    */
-  readonly onMissed?: "fail" | "skip" | undefined
+  readonly onMissed?: "fail" | "failInDoubt" | "skip" | undefined
   /**
    * How often to check a partitioned topic for new partitions. A new partition is read from its beginning, or from the
    * position that a `start` function returns. `Duration.infinity` turns the check off. Default 1 minute.
@@ -212,7 +218,14 @@ export interface Reader<out A> {
     to: Destination | Checkpoint,
     options?: { readonly inclusive?: boolean | undefined }
   ) => Effect.Effect<void, PulsarError.PulsarError>
-  /** The position after the messages that were read so far, for `start` or `seek`. Only a reader of one scalable topic has it. */
+  /**
+   * The position after the messages that were read so far, for `start` or `seek`. It needs no request. It includes the last message
+   * read, so take it after your work on that message, and before an operator that reads ahead, such as `Stream.buffer`. For the same
+   * reason, run only one read at a time.
+   *
+   * While a message awaits redelivery, the checkpoint stays before it, so the later ones come twice. After a start at a time inside an
+   * upload, it may lie before that time. A reader of a non-persistent topic or of several scalable topics has no checkpoint.
+   */
   readonly checkpoint: Effect.Effect<Checkpoint, PulsarError.PulsarError>
   /** Fetches the id of the last message of each partition. See `Consumer.lastMessageIds`. */
   readonly lastMessageIds: Consumer.Consumer<A>["lastMessageIds"]
@@ -297,8 +310,15 @@ const rules = O.struct<Options<unknown>>()({
   subscriptionPrefix: O.withDefault(O.name, "reader"),
   readerName: O.name,
   onUndecodable: O.withDefault(O.oneOf(["fail", "skip"]), "fail"),
-  onMissed: O.withDefault(O.oneOf(["fail", "skip"]), "fail")
+  onMissed: O.withDefault(O.oneOf(["fail", "failInDoubt", "skip"]), "fail")
 })
+
+/** The error text for a checkpoint of other topics. It comes before any request, which could create a topic. */
+const unfitFor = <A>(checkpoint: Checkpoint, topic: Options<A>["topic"], isScalable: boolean): string | undefined => {
+  if (isScalable) return checkpoint.partitions === undefined ? undefined : ofClassicTopics
+  const topics = Topics.resolve(topic)
+  return Result.isSuccess(topics) ? unfitForTopics(checkpoint, topics.success.named) : undefined
+}
 
 const open = Effect.fnUntraced(function*<A>(
   given: Options<A>,
@@ -308,15 +328,19 @@ const open = Effect.fnUntraced(function*<A>(
   const clock = yield* Clock.Clock
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const options = yield* O.check(rules, given, { operation: "createReader" })
-  const { inclusive, name, readerName = name, subscriptionPrefix } = options
+  const { name, readerName = name, subscriptionPrefix } = options
   if (name !== undefined && name !== readerName) {
     const message = "readerName and name are two names for one option, and differ; leave out one of them"
     return yield* PulsarError.invalidConfig("createReader", message)
   }
   const isScalable = yield* areScalable(given.topic)
-  if (!isScalable && isCheckpoint(options.start)) return yield* noCheckpoint("createReader", undefined)
+  const checkpoint = isCheckpoint(options.start) ? options.start : undefined
+  const unfit = checkpoint && unfitFor(checkpoint, given.topic, isScalable)
+  if (unfit !== undefined) return yield* PulsarError.invalidConfig("createReader", unfit)
+  const classicCheckpoint = isScalable ? undefined : checkpoint
+  const inclusive = options.inclusive && checkpoint === undefined
   /** The start of the classic topics. */
-  const start = isScalable ? "earliest" : options.start as Destination
+  const start = isScalable ? "earliest" : checkpoint ? destinationOf(checkpoint) : options.start as Destination
   const isNamed = options.subscription !== undefined
   const subscription = options.subscription ?? `${subscriptionPrefix}-${randomUUID().slice(0, 10)}`
 
@@ -345,7 +369,12 @@ const open = Effect.fnUntraced(function*<A>(
     name: options.subscription ?? subscriptionPrefix,
     positionOf: (session, isLate) =>
       positionOf({ clock, isLate, isNamed, onOmitted, queued, reports, runFork, session }),
-    startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
+    startOf: (partitions) => {
+      const unfit = classicCheckpoint && unfitForPartitions(classicCheckpoint, partitions)
+      return unfit === undefined
+        ? startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe())
+        : Result.fail(unfit)
+    },
     startOfNew: (partition) => {
       // Read a new partition from its beginning, unless a `start` function returns a position for it. If the function returns
       // a time, read from the beginning too.

@@ -22,7 +22,7 @@ const everyday = [
  */
 export const rows: Readonly<Record<string, ReadonlyArray<string>>> = {
   "src/Auth": ["secrets/"],
-  "src/Checkpoint": [...scalable, "stored/"],
+  "src/Checkpoint": [...scalable, "conformance/continuity.test", "stored/"],
   "src/Chunking": [...chunks, "stored/"],
   "src/ClaimCheck": ["ClaimCheck/claims.", "guarantees/", "large/memory.", "stored/"],
   "src/ClaimCheckStore": ["ClaimCheck/", "stored/"],

@@ -64,6 +64,17 @@ export interface TopicPosition {
   readonly from: MessageId.EntryId
   /** The client drops the messages up to and including this id. If it is `earliest` or `latest`, nothing is dropped. */
   readonly after: MessageId.MessageId
+  /** Whether the id that gave the position shows that a message to deliver begins at `from`, or follows in its batch. */
+  readonly hasMessage?: boolean
+  /** Whether a {@link LedgerStart} gave the position. */
+  readonly mayBeInEmptyLedger?: boolean
+}
+
+/** The start of a ledger, as a checkpoint names it. While that ledger is empty, a broker may show an earlier end of the topic. */
+export class LedgerStart extends MessageId.MessageId {
+  constructor(ledgerId: bigint, partition: number) {
+    super(ledgerId, -1n, partition)
+  }
 }
 
 /** The position of the first message published at or after a time. */
@@ -87,6 +98,10 @@ export const endOfEntry = ({ entryId, ledgerId }: MessageId.EntryId, partition: 
 /** The entry at which reading continues after this message: its own entry if its batch has more messages. */
 export const entryAfter = (id: MessageId.MessageId): MessageId.EntryId =>
   isEnd(id) || (id.batchIndex >= 0 && id.batchIndex !== id.batchSize - 1) ? id : next(id)
+
+/** Whether further messages are known to follow in the id's batch. */
+const isInsideBatch = ({ batchIndex, batchSize }: MessageId.MessageId): boolean =>
+  batchIndex >= 0 && batchIndex + 1 < batchSize
 
 /** The id just before a message. */
 const justBefore = ({ batchIndex, batchSize, entryId, ledgerId, partition }: MessageId.MessageId) =>
@@ -112,8 +127,15 @@ export const ofMessage = (id: MessageId.MessageId, inclusive: boolean): TopicPos
   const real = entryId < 0n ? new MessageId.MessageId(id.ledgerId, entryId, id.partition) : id
   const after = inclusive && entryId >= 0n ? justBefore(real) : real
   const from = real.firstChunk === undefined || (!inclusive && isContiguous(real)) ? entryAfter(after) : real.firstChunk
-  return { _tag: "Place", from, after }
+  const hasMessage = entryId >= 0n && (inclusive || isInsideBatch(real))
+  return { _tag: "Place", from, after, hasMessage, mayBeInEmptyLedger: id instanceof LedgerStart }
 }
+
+/** An id for the position after a message, without the details that make no difference there. */
+export const shortestAfter = (id: MessageId.MessageId): MessageId.MessageId =>
+  isContiguous(id) || (id.batchIndex >= 0 && id.batchIndex === id.batchSize - 1)
+    ? new MessageId.MessageId(id.ledgerId, id.entryId, id.partition)
+    : id
 
 /** The position after a whole entry, or after a mark-delete position. */
 export const afterEntry = ({ entryId, ledgerId }: MessageId.EntryId): TopicPosition =>

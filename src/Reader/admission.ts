@@ -12,7 +12,7 @@ import type { Delivery, Message } from "../Message.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { logWarning } from "../Warnings/log.ts"
 import { notRetryable } from "./omissions.ts"
-import type { Reading } from "./reading.ts"
+import { cursorOf } from "./readerCursor.ts"
 
 /** What a read hands over, undefined if it goes on with the next message, or its error. */
 export type Admitted<B> = B | undefined | PulsarError.PulsarError
@@ -27,11 +27,10 @@ interface Settings extends Pick<CheckedOptions, "chunks"> {
 
 interface Deps<A> {
   readonly supply: Supply<A>
-  readonly reading: Reading
   readonly runFork: RunFork
 }
 
-export const makeAdmission = <A>(options: Settings, { supply, reading, runFork }: Deps<A>) => {
+export const makeAdmission = <A>(options: Settings, { supply, runFork }: Deps<A>) => {
   const { onUndecodable } = options
   const maxChunkedMessageSize = options.chunks?.maxChunkedMessageSize ?? ChunkAssembly.defaultConfig.maxTotalSize
 
@@ -47,7 +46,7 @@ export const makeAdmission = <A>(options: Settings, { supply, reading, runFork }
   /** Acknowledges a message as soon as it is read. The ack of a message from before a seek is ignored. */
   const settle = (delivery: Delivery<A>): void => {
     delivery.received.ack(delivery.batchIndex)
-    reading.onRead?.(delivery)
+    cursorOf(delivery.received.session)?.onRead(delivery.messageId)
   }
 
   /** Passes a message that can't be read, and fails this one read for it. */

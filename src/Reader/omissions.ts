@@ -83,13 +83,13 @@ export class Reports {
 export const notRetryable = <R extends PulsarError.Reason>(reason: R): R =>
   Object.defineProperty(reason, "isRetryable", { value: false })
 
-/** The error of the read that comes to an omission. A suspicion has none. */
+/** The error of the read that comes to an omission. A suspicion has one only with `"failInDoubt"`. */
 export const errorOf = (
   { isCertain, text, topic, why }: Omission,
-  options: { readonly onMissed: "fail" | "skip"; readonly onUndecodable: "fail" | "skip" }
+  options: { readonly onMissed: "fail" | "failInDoubt" | "skip"; readonly onUndecodable: "fail" | "skip" }
 ): PulsarError.PulsarError | undefined => {
   const option = why === "missed" ? "onMissed" : "onUndecodable"
-  if (!isCertain || options[option] === "skip") return undefined
+  if (isCertain ? options[option] === "skip" : options[option] !== "failInDoubt") return undefined
   const message = `${text}. The next read goes on after that; to go on without an error, set ${option}: "skip"`
   const Reason = why === "missed" ? PulsarError.MessagesMissedError : PulsarError.DecodeError
   return PulsarError.make("read", new Reason({ message }), topic)

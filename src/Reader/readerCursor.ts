@@ -3,9 +3,20 @@
  * acknowledged. A consumer's may move back when it requests redelivery.
  */
 import type { DeliveredEntry } from "../Consumer/messages/deliveredEntry.ts"
-import { afterEntry, type TopicPosition } from "../Consumer/position.ts"
+import { afterEntry, ofMessage, type TopicPosition } from "../Consumer/position.ts"
+import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
 import { Cursor, type Forgotten, isUpTo } from "../Consumer/session/position/cursor.ts"
-import { compareEntries, comparePositions, type EntryId, further, keyOf, lastOf, type MessageId } from "../MessageId.ts"
+import {
+  before,
+  compareEntries,
+  comparePositions,
+  type EntryId,
+  firstOf,
+  further,
+  keyOf,
+  lastOf,
+  type MessageId
+} from "../MessageId.ts"
 
 /** A gap in the ids of two entries that arrived one after the other. */
 export interface Gap {
@@ -26,11 +37,29 @@ export class ReaderCursor extends Cursor {
   private queued: EntryId | undefined
   /** The entries that awaited redelivery when the reader last subscribed, and that have not arrived since. */
   private outstanding = new Set<string>()
+  /** The last message that the application has got, or else the start. `taken` is ahead, because a Stream takes messages in groups. */
+  read: MessageId | undefined
 
   override moveTo(place: TopicPosition | undefined): void {
     super.moveTo(place)
     this.gap = this.queued = undefined
+    this.read = place?.after
     this.outstanding.clear()
+  }
+
+  /** The id for a checkpoint. It lies before a message that awaits redelivery, so the later ones may come twice. */
+  get resumesAfter(): MessageId | undefined {
+    const { read, start, wanted } = this
+    if (wanted.size === 0) return read
+    const missing = [...wanted.values()].filter((entry) => isUpTo(entry, -1, read) && !this.isGone(entry))
+    if (missing.length === 0) return read
+    const first = firstOf(missing)
+    return isUpTo(first, -1, start) ? start : afterEntry(before(first)).after
+  }
+
+  /** Notes that the application has got a message. An incomplete or redelivered one comes late, and must not move the position back. */
+  onRead(id: MessageId): void {
+    if (!isUpTo(id, id.batchIndex, this.read)) this.read = id
   }
 
   override get isPinned(): boolean {
@@ -92,7 +121,9 @@ export class ReaderCursor extends Cursor {
 
   /** An incomplete chunked message is delivered out of order, so don't rewind to it. Mark only its chunks as needed again. */
   override onPutBack(id: MessageId, isIncomplete = false): void {
-    return isIncomplete ? this.want(id.chunks!) : super.onPutBack(id)
+    if (isIncomplete) return this.want(id.chunks!)
+    if (isUpTo(id, id.batchIndex, this.read)) this.read = ofMessage(id, true).after
+    super.onPutBack(id)
   }
 
   override isPast(last: MessageId, isIdle: boolean): boolean {
@@ -117,3 +148,7 @@ export class ReaderCursor extends Cursor {
     return from
   }
 }
+
+/** The cursor of a reader's session. A non-persistent topic has none. */
+export const cursorOf = (session: unknown): ReaderCursor | undefined =>
+  (session as ConsumerSession | undefined)?.reader?.cursor as ReaderCursor | undefined

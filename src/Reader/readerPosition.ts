@@ -5,7 +5,7 @@
 import type * as Clock from "effect/Clock"
 import type { Last } from "../Client/inquiry/consumerQuestions.ts"
 import { shownNameOf } from "../Client/parts.ts"
-import type { PublishTime, TopicPosition } from "../Consumer/position.ts"
+import { afterEntry, type PublishTime, type TopicPosition } from "../Consumer/position.ts"
 import { Component } from "../Consumer/session/component.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
 import { isUpTo } from "../Consumer/session/position/cursor.ts"
@@ -17,7 +17,7 @@ import * as Uint64 from "../Protocol/uint64.ts"
 import { LookBack } from "./lookBack.ts"
 import type { After, Omission, Queued, Reports } from "./omissions.ts"
 import { ReaderCursor } from "./readerCursor.ts"
-import { SkipWatch } from "./skipWatch.ts"
+import { type Loss, SkipWatch } from "./skipWatch.ts"
 
 export interface Deps {
   readonly session: ConsumerSession
@@ -35,14 +35,11 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   readsCompacted = this.settings.subscribe.readCompacted === true
   readonly isNamed = this.deps.isNamed
   readonly cursor = new ReaderCursor("nonDurable")
-  /** The last message that the application has got. The cursor is ahead of it, because a Stream takes messages in groups. */
-  lastRead: MessageId | undefined
   private readonly skips = new SkipWatch(this.settings, {
     ...this.deps,
     cursor: this.cursor,
     readsCompacted: () => this.readsCompacted,
-    onMissed: (after, text, isCertain) =>
-      this.onOmitted({ why: "missed", isCertain, code: "reader_missed_messages", text }, after)
+    onMissed: (loss) => this.onMissed(loss)
   })
   private lookBack = LookBack.of(this.settings.start)
   /** The last damaged entry. A resubscribe may bring it again. */
@@ -75,6 +72,15 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
     }
     const { onOmitted, session } = this.deps
     onOmitted({ ...omission, topic: shownNameOf(this.settings) }, entry && { session, entry })
+  }
+
+  private onMissed({ after, isCertain, text, upTo }: Loss): void {
+    const { reports, session } = this.deps
+    // A checkpoint passes the loss with its report, or each later reader would report it again. Compacted messages may still come from there.
+    if (upTo !== undefined && !this.readsCompacted) {
+      reports.add(() => this.cursor.onRead(afterEntry(upTo).after), { session, entry: after })
+    }
+    this.onOmitted({ why: "missed", isCertain, code: "reader_missed_messages", text }, after)
   }
 
   onAnswer(answer: Last): void {
@@ -120,7 +126,7 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   onMoved(to: TopicPosition | PublishTime | undefined): void {
     this.lookBack = LookBack.of(to)
     this.damaged = undefined
-    this.skips.onMoved()
+    this.skips.onMoved(to)
     this.deps.reports.forget(this.deps.session)
   }
 }

@@ -9,10 +9,10 @@ import type { Destination } from "../Consumer/position.ts"
 import * as TopicPosition from "../Consumer/position.ts"
 import { movesOf } from "../Consumer/seek.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
-import type { Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
 import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { checkpointOf, destinationOf, unfitForPartitions } from "./checkpoints.ts"
 
 /** The parts that the topics have at one moment. */
 export interface Horizon {
@@ -34,14 +34,7 @@ export interface Reading {
   ) => Effect.Effect<void, PulsarError.PulsarError>
   readonly horizon: Effect.Effect<Horizon, PulsarError.PulsarError>
   readonly checkpoint: Effect.Effect<Checkpoint, PulsarError.PulsarError>
-  onRead?(message: Envelope): void
-  onPutBack?(message: Envelope): void
 }
-
-export const oneTopic = "a checkpoint is a position on one scalable topic"
-
-export const noCheckpoint = (operation: string, topic: string | undefined): PulsarError.PulsarError =>
-  PulsarError.invalidConfig(operation, `${oneTopic}; on a classic topic use a message id`, topic)
 
 export const isInclusive = (options?: { readonly inclusive?: unknown }): boolean =>
   Result.getOrUndefined(O.read(O.flag, options?.inclusive)) === true
@@ -53,6 +46,12 @@ export const classicReading = (consumer: Consumer<unknown>, sessions: ReadonlyAr
     )
     return consumer.seek(({ topic }) => lasts.get(topic) ?? "latest", { inclusive: true })
   })
+  const seekToCheckpoint = (to: Checkpoint) => {
+    const unfit = unfitForPartitions(to, sessions.map(({ settings }) => settings))
+    return unfit === undefined
+      ? consumer.seek(destinationOf(to))
+      : Effect.fail(PulsarError.invalidConfig("seek", unfit, consumer.topic))
+  }
   const inTime = (move: Effect.Effect<void, PulsarError.PulsarError>, deadline: Supervisor.Deadline) =>
     Supervisor.lastStep(
       Effect.provideService(move, Supervisor.StartDeadline, deadline.at),
@@ -62,8 +61,9 @@ export const classicReading = (consumer: Consumer<unknown>, sessions: ReadonlyAr
     )
   return {
     // The sessions have subscribed at their start, unless that is a time or the last message.
-    start: (at: Destination, inclusive, deadline) =>
+    start: (at, inclusive, deadline) =>
       Effect.flatMap(Clock.currentTimeMillis, (now) => {
+        if (isCheckpoint(at)) return Effect.void
         if (inclusive && isLatest(at)) return inTime(seekToLast, deadline)
         const times = new Map<string, Date>()
         for (const { session, to } of Result.getOrThrow(movesOf(sessions, at, inclusive, now))) {
@@ -72,11 +72,11 @@ export const classicReading = (consumer: Consumer<unknown>, sessions: ReadonlyAr
         return times.size > 0 ? inTime(consumer.seek(({ topic }) => times.get(topic)), deadline) : Effect.void
       }),
     seek: (to, options) => {
-      if (isCheckpoint(to)) return Effect.fail(noCheckpoint("seek", consumer.topic))
+      if (isCheckpoint(to)) return seekToCheckpoint(to)
       return isInclusive(options) && isLatest(to) ? seekToLast : consumer.seek(to, options)
     },
     horizon: Effect.succeed({ sessions: () => sessions, isOutdated: () => false }),
-    checkpoint: Effect.failSync(() => noCheckpoint("checkpoint", consumer.topic))
+    checkpoint: checkpointOf(sessions, consumer.topic)
   }
 }
 

@@ -14,12 +14,13 @@
  * No trim moves the mark of a compacted read, so a temporary subscription shows it instead. On Pulsar 5 a lagging read even passes over the
  * compacted topic after a trim, until it resubscribes.
  *
- * A loss is certain only if the broker has once named a lost message as the topic's last. Other entries may have been markers. A question
- * without an answer clears no suspicion, so the reader then warns.
+ * A loss is certain only if the start has named a lost message, or the broker has once named one as the topic's last. Other entries may have
+ * been markers. A question without an answer clears no suspicion, so the reader then warns.
  */
 import type * as Clock from "effect/Clock"
 import * as BrokerVersion from "../Client/brokerVersion.ts"
 import type { Last } from "../Client/inquiry/consumerQuestions.ts"
+import { ifAtId, type PublishTime, type TopicPosition } from "../Consumer/position.ts"
 import { Component } from "../Consumer/session/component.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
 import type { Located } from "../Consumer/session/position/readerHooks.ts"
@@ -28,12 +29,22 @@ import { before, compareEntries, type EntryId, isEntry, keyOf } from "../Message
 import { isBefore, isEnd } from "../MessageId/entryOrder.ts"
 import type { Gap, ReaderCursor } from "./readerCursor.ts"
 
+/** Messages that the broker has deleted, or may have. */
+export interface Loss {
+  /** The reader gets the messages up to this entry first. */
+  readonly after: EntryId
+  /** The position after which the reader goes on, if that is known. */
+  readonly upTo?: EntryId
+  readonly text: string
+  readonly isCertain: boolean
+}
+
 interface Deps {
   readonly session: Pick<ConsumerSession, "flow" | "inquiry" | "seeking">
   readonly clock: Clock.Clock
   readonly cursor: ReaderCursor
   readonly readsCompacted: () => boolean
-  readonly onMissed: (after: EntryId, text: string, isCertain: boolean) => void
+  readonly onMissed: (loss: Loss) => void
 }
 
 /** How much speaks for skipped messages at a gap, in rising order. */
@@ -103,13 +114,16 @@ export class SkipWatch extends Component<Deps> {
   private serverVersion = ""
   /** When the broker closed the reader, until it has subscribed again. */
   private closedAt: number | undefined
+  /** The id at which the reader has started, or to which a seek has moved it. */
+  private start = ifAtId(this.settings.start)
 
   /** The entry up to which nothing is missing. */
   private get reached(): EntryId | undefined {
     return this.suspect?.previous ?? this.previous
   }
 
-  onMoved(): void {
+  onMoved(to: TopicPosition | PublishTime | undefined): void {
+    this.start = ifAtId(to)
     this.previous = this.suspect = this.compactedUpTo = undefined
     this.named = []
   }
@@ -152,31 +166,35 @@ export class SkipWatch extends Component<Deps> {
     const { deps: { onMissed }, reached = mark, suspect } = this
     // Without a suspect or a mark, the gap is still to come.
     if (reached === undefined || (suspect === undefined ? mark === undefined : suspect.doubt === Doubt.none)) return
-    onMissed(
-      reached,
-      "the broker may have deleted messages that the reader has not read, and didn't answer when asked",
-      false
-    )
+    const text = "the broker may have deleted messages that the reader has not read, and didn't answer when asked"
+    onMissed({ after: reached, text, isCertain: false })
   }
 
   /** Reports a loss if a new cursor begins at `mark`, which is later than the reader has asked for. */
   private judgeLoss(last: EntryId, mark: EntryId, isAhead: boolean): void {
     const { deps: { onMissed, readsCompacted }, reached } = this
+    // An older broker may have named a marker, or a deleted message, as the last one.
+    const namesMessages = BrokerVersion.hidesMarkers(this.serverVersion)
     if (reached === undefined) {
-      return isAhead ? onMissed(mark, deletedStart, false) : undefined
+      const { start } = this
+      // Compaction may have removed the start's message, because a later one has its key.
+      const isCertain = start?.hasMessage === true && isPastStart(start.from, mark) && namesMessages &&
+        !readsCompacted()
+      return isAhead ? onMissed({ after: mark, upTo: mark, text: deletedStart, isCertain }) : undefined
     }
     if (!isBefore(reached, mark)) return
     const lost = this.namedBetween(reached, mark)
     // Compaction may have removed the messages, because later ones have the same keys.
     const mayBeCompacted = readsCompacted() && isEntry(last)
-    if (lost !== undefined && !mayBeCompacted && BrokerVersion.hidesMarkers(this.serverVersion)) {
+    if (lost !== undefined && !mayBeCompacted && namesMessages) {
       const text = `the broker has deleted messages before the reader got them, up to ${keyOf(lost)} at least`
-      return onMissed(reached, `${text}; raise the retention`, true)
+      return onMissed({ after: reached, upTo: mark, text: `${text}; raise the retention`, isCertain: true })
     }
     // At a ledger's start no entry has arrived, so none is unread.
     const doubt = this.suspect?.doubt ?? (isEntry(reached) ? this.doubtAfter(reached, mark) : this.lag)
     if (lost === undefined && !isEntry(mark) && doubt !== Doubt.strong) return
-    onMissed(reached, "the broker has deleted messages that the reader may not have read; raise the retention", false)
+    const text = "the broker has deleted messages that the reader may not have read; raise the retention"
+    onMissed({ after: reached, upTo: mark, text, isCertain: false })
   }
 
   private note(last: EntryId | undefined): void {

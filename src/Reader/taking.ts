@@ -76,9 +76,8 @@ export const makeTaking = <A>({ supply, reading, reports, sessions, showIncomple
         return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
       })
       return undoOnFailure(take, () => {
-        if (taken === undefined) return supply.giveBack(deliveries, "unused")
-        supply.giveBack([taken], "unseen")
-        reading.onPutBack?.(taken)
+        if (taken === undefined) supply.giveBack(deliveries, "unused")
+        else supply.giveBack([taken], "unseen")
       })
     })
 

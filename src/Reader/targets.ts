@@ -88,11 +88,12 @@ export const isAtLast = ({ isInterim, last }: Target, delivered: MessageId.Messa
  */
 export const isReached = (target: Target, isQueueEmpty: boolean): boolean => {
   const { last, session } = target
-  const { cursor, lastRead } = session.reader as ReaderPosition
+  const { cursor, cursor: { read } } = session.reader as ReaderPosition
   if (session.end.isRetired === true && session.end.isReached) return true
   if (target.isInterim) return unreadUpTo(session) === undefined
   if (cursor.wantsUpTo(last)) return false
-  if (lastRead !== undefined && isBefore(last, TopicPosition.entryAfter(lastRead))) return true
+  const isSegment = session.settings.segment >= 0
+  if (isSegment && read !== undefined && !isEnd(read) && isBefore(last, TopicPosition.entryAfter(read))) return true
   const isIdle = isQueueEmpty && session.isDrained
   return cursor.isPast(last, isIdle) || (isIdle && !isAhead(target))
 }

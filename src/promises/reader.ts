@@ -52,13 +52,13 @@ export class Reader<A> extends Resource implements AsyncIterable<Message<A>> {
   /** Asks the broker whether there is an unread message. Prefer {@link messagesToEnd} to a loop with it. */
   readonly hasNext = (): Promise<boolean> => this.life.call(this.core.hasNext)
 
-  /** Moves the reader to `"earliest"`, `"latest"`, a time, or after a message id (with `inclusive`: to it). */
+  /** Moves the reader to `"earliest"`, `"latest"`, a time, a checkpoint, or after a message id (with `inclusive`: to it). */
   readonly seek = (
     to: Core.Destination | Checkpoint,
     options?: { readonly inclusive?: boolean | undefined }
   ): Promise<void> => this.life.call(this.core.seek(to, options))
 
-  /** The position after the messages that were read so far. Only a reader of one scalable topic has it. */
+  /** The position after the messages that were read so far, for `start` or `seek`. Take it after your work on the last one. */
   readonly checkpoint = (): Checkpoint => this.life.read(this.core.checkpoint)
 
   /** Gets the id of the last message of each partition from the broker. */

@@ -3,6 +3,7 @@ import { inject } from "vitest"
 import { admin } from "../pulsar/admin.ts"
 import { beyondEnd } from "./beyondEnd.ts"
 import { ofPulsar } from "./broker.ts"
+import { checkpoints } from "./checkpoints.ts"
 import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
 import { damage } from "./damage.ts"
@@ -24,6 +25,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   nonDurable("non-durable redelivery on Pulsar", () => broker)
   missed("missed messages on Pulsar", () => broker, () => api, true)
   ledgerEnds("ledger ends on Pulsar", () => broker, () => api)
+  checkpoints("checkpoints on Pulsar", () => broker, () => api)
   oldTopics("old topics on Pulsar", () => broker, () => api)
   compactedAcks("a compacted backlog on Pulsar", () => broker, () => api)
   damage("damage on Pulsar", () => broker)

@@ -4,6 +4,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { admin } from "../pulsar/admin.ts"
 import { beyondEnd } from "./beyondEnd.ts"
 import { ofTestBroker } from "./broker.ts"
+import { checkpoints } from "./checkpoints.ts"
 import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
 import { damage } from "./damage.ts"
@@ -31,6 +32,7 @@ nonDurable("non-durable redelivery on the TestBroker", () => ofTestBroker(broker
 ledgerEnds("ledger ends on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 ledgerEnds("ledger ends as on Pulsar 5.0.2", () => ofTestBroker(quirky), () => admin(quirky.adminUrl!))
 missed("missed messages on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!), false)
+checkpoints("checkpoints on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 oldTopics("old topics on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 compactedAcks("a compacted backlog on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 damage("damage on the TestBroker", () => ofTestBroker(broker))

@@ -8,9 +8,42 @@ import { type Tap, tap } from "../Transaction/tap.ts"
 import { type Log, logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
 import { across, behindAddress, numbers, readAll, readN } from "./continuity.ts"
-import { idOf, needs, testOn, textTopic } from "./support.ts"
+import { idOf, isBefore, needs, testOn, textTopic } from "./support.ts"
 
 const code = "reader_missed_messages"
+
+/** A topic whose subscription stands in for a retention. `trim` ends that ledger by ledger. */
+export const keptTopic = (getAdmin: () => Admin) => Effect.gen(function*() {
+  yield* needs("3.0", "a topic can't be trimmed on request")
+  const [api, topic] = [getAdmin(), textTopic()]
+  yield* Effect.promise(() => api.createSubscription(topic.name, "keeper", "earliest"))
+  const producer = yield* Producer.make({ topic, batching: false })
+  const put = (keys: ReadonlyArray<string>) =>
+    Effect.map(producer.sendAll(keys, (key) => ({ key })), (ids) => ids.map(idOf))
+  const stats = () =>
+    api.request("POST", `${topic.name.replace("://", "/")}/trim`).catch(() => {})
+      .then(() => api.internalStats(topic.name))
+  const release = (count: number) =>
+    Effect.promise(() => api.run(({ subscriptions }) => subscriptions.skip(topic.name, "keeper", count)))
+  return {
+    topic,
+    put,
+    unload: Effect.promise(() => api.unload(topic.name)),
+    /** Releases this many further messages, and waits until the ledger of `id` is deleted. */
+    trim: (count: number, id: { readonly ledgerId: bigint }) =>
+      Effect.andThen(
+        release(count),
+        eventually("trimmed", stats, ({ ledgers }) => ledgers.every((it) => BigInt(it.ledgerId) > id.ledgerId))
+      )
+  }
+})
+
+/** The next read fails for deleted messages, before it gives any. */
+export const missesOnce = (reader: Reader.Reader<string>) =>
+  Effect.map(
+    Effect.flip(Stream.runHead(reader.messagesToEnd)),
+    ({ reason }) => assert.strictEqual(reason._tag, "MessagesMissedError")
+  )
 
 export const missed = (name: string, getBroker: () => Broker, getAdmin: () => Admin, isReal: boolean) =>
   describe(name, () => {
@@ -23,51 +56,39 @@ export const missed = (name: string, getBroker: () => Broker, getAdmin: () => Ad
       ) => Generator<Effect.Effect<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>, void, never>
     ) => inBroker(title, (broker) => logged((log) => Effect.gen(() => body(log, broker))))
 
-    /** A topic whose subscription stands in for a retention. `trim` ends that ledger by ledger. */
-    const kept = Effect.gen(function*() {
-      yield* needs("3.0", "a topic can't be trimmed on request")
-      const [api, topic] = [getAdmin(), textTopic()]
-      yield* Effect.promise(() => api.createSubscription(topic.name, "keeper", "earliest"))
-      const producer = yield* Producer.make({ topic, batching: false })
-      const put = (keys: ReadonlyArray<string>) =>
-        Effect.map(producer.sendAll(keys, (key) => ({ key })), (ids) => ids.map(idOf))
-      const stats = () =>
-        api.request("POST", `${topic.name.replace("://", "/")}/trim`).catch(() => {})
-          .then(() => api.internalStats(topic.name))
-      const release = (count: number) =>
-        Effect.promise(() => api.run(({ subscriptions }) => subscriptions.skip(topic.name, "keeper", count)))
-      return {
-        topic,
-        put,
-        unload: Effect.promise(() => api.unload(topic.name)),
-        /** Releases this many further messages, and waits until the ledger of `id` is deleted. */
-        trim: (count: number, id: { readonly ledgerId: bigint }) =>
-          Effect.andThen(
-            release(count),
-            eventually("trimmed", stats, ({ ledgers }) => ledgers.every((it) => BigInt(it.ledgerId) > id.ledgerId))
-          )
-      }
-    })
+    const kept = keptTopic(getAdmin)
 
     for (const readCompacted of [false, true]) {
       const how = `with readCompacted ${readCompacted}`
 
       for (const newer of [[], ["new"]]) {
-        test(`a start or seek at a deleted id warns, with ${newer.length} newer messages and ${how}`, function*(log) {
-          const { put, topic, trim, unload } = yield* kept
-          const [id] = yield* put(numbers(21))
-          yield* Effect.all([unload, put(newer), trim(21, id)])
-          const seeker = yield* Reader.make({ topic, start: "earliest", readCompacted })
-          assert.deepStrictEqual([yield* readAll(seeker), log.codes()], [newer, []])
-          for (const inclusive of [false, true]) {
-            yield* logged(Effect.fnUntraced(function*(log) {
-              const reader = yield* Reader.make({ topic, start: id, inclusive, readCompacted })
-              assert.deepStrictEqual([yield* readAll(reader), log.codes()], [newer, [code]])
-            }))
+        test(
+          `a start or seek at a deleted id is reported, with ${newer.length} newer messages and ${how}`,
+          function*(log) {
+            const { put, topic, trim, unload } = yield* kept
+            const [id] = yield* put(numbers(21))
+            yield* Effect.all([unload, put(newer), trim(21, id)])
+            const seeker = yield* Reader.make({ topic, start: "earliest", readCompacted })
+            assert.deepStrictEqual([yield* readAll(seeker), log.codes()], [newer, []])
+            for (const inclusive of [false, true]) {
+              yield* logged(Effect.fnUntraced(function*(log) {
+                const reader = yield* Reader.make({ topic, start: id, inclusive, readCompacted })
+                if (inclusive && !readCompacted && !(yield* isBefore("3.2.3"))) yield* missesOnce(reader)
+                assert.deepStrictEqual([yield* readAll(reader), log.codes()], [newer, [code]])
+              }))
+            }
+            yield* seeker.seek(id)
+            assert.deepStrictEqual([yield* readAll(seeker), [...new Set(log.codes())]], [newer, [code]])
+            yield* seeker.seek(id, { inclusive: true })
+            if (!readCompacted && !(yield* isBefore("3.2.3"))) yield* missesOnce(seeker)
+            assert.deepStrictEqual(yield* readAll(seeker), newer)
+
+            const skipping = yield* Reader.make({ topic, start: id, inclusive: true, readCompacted, onMissed: "skip" })
+            const strict = yield* Reader.make({ topic, start: id, readCompacted, onMissed: "failInDoubt" })
+            yield* missesOnce(strict)
+            assert.deepStrictEqual([yield* readAll(skipping), yield* readAll(strict)], [newer, newer])
           }
-          yield* seeker.seek(id)
-          assert.deepStrictEqual([yield* readAll(seeker), [...new Set(log.codes())]], [newer, [code]])
-        })
+        )
 
         test(
           `a start at a stored ledger's end doesn't warn, with ${newer.length} newer messages and ${how}`,

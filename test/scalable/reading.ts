@@ -198,7 +198,7 @@ export const reading: Suite = (title, getBroker) =>
         assert.include(yield* why({ topic, start: new MessageId.MessageId(1n, 1n) }), "use a checkpoint or a time")
         assert.include(yield* why({ topic, start: "latest", inclusive: true }), "use a checkpoint or a time")
         assert.include(yield* why({ topic, start: foreign }), "segments that this topic never had")
-        assert.include(yield* why({ topic: classic, start: foreign }), "on a classic topic use a message id")
+        assert.include(yield* why({ topic: classic, start: foreign }), "one of a scalable topic")
         assert.include(yield* why({ topic: [topic, classic], start: "earliest" }), "make one for each kind")
         const missing = Topic.make(`${topic.name}-missing`, { codec: Codec.string })
         const error = yield* Effect.flip(Reader.make({ topic: missing, start: "earliest", createTopic: false }))

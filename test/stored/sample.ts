@@ -16,8 +16,8 @@ export type Build = typeof Index & {
 }
 
 export interface Format<Data = any> {
-  /** The first release that could write it. */
-  readonly since: Release
+  /** The first release that could write it. With `after`, that may still be to come. */
+  readonly since: Release | { readonly after: Release }
   /** The last one, if later releases refuse to write it. */
   readonly until?: Release | undefined
   readonly write: (build: Build) => Effect.Effect<Data, unknown, Scope.Scope>
@@ -31,11 +31,14 @@ export const format = <Data>(it: Format<Data>): Format => it
 
 /** The releases that could write a format. */
 export const writersOf = ({ since, until }: Format): Array<Release> =>
-  releases.slice(releases.indexOf(since), until && releases.indexOf(until) + 1)
+  releases.slice(
+    typeof since === "string" ? releases.indexOf(since) : releases.indexOf(since.after) + 1,
+    until && releases.indexOf(until) + 1
+  )
 
 export interface Sample {
   readonly name: string
-  /** The releases that wrote this, apart from random ids and times. */
+  /** The releases that wrote this, apart from random ids and times. Empty until its format is released. */
   readonly releases: ReadonlyArray<Release>
   readonly data: unknown
 }

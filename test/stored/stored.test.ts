@@ -18,7 +18,7 @@ describe.each(Object.keys(subjects))("stored %s", (subject) => {
 
   for (const { data, name, releases } of samples) {
     it.live.skipIf(formats[name]?.skip?.() ?? false)(
-      `${name}, as written by ${releases.join(", ")}`,
+      `${name}, as written by ${releases.join(", ") || "the coming release"}`,
       () => Effect.asVoid(formats[name].open(data, releases[0])),
       20_000
     )

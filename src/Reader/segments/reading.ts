@@ -14,13 +14,14 @@ import * as TopicPosition from "../../Consumer/position.ts"
 import { type From, isFinishedId } from "../../Consumer/segments/plan.ts"
 import type { Segments } from "../../Consumer/segments/segments.ts"
 import type { ConsumerSession } from "../../Consumer/session/interfaces.ts"
-import type { Envelope } from "../../Message.ts"
 import * as MessageId from "../../MessageId.ts"
 import { isEnd } from "../../MessageId/entryOrder.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicName from "../../TopicName.ts"
-import type { ReaderPosition } from "../readerPosition.ts"
-import { type Horizon, isInclusive, oneTopic, type Reading } from "../reading.ts"
+import { cursorOf } from "../readerCursor.ts"
+import { type Horizon, isInclusive, type Reading } from "../reading.ts"
+
+export const ofClassicTopics = "the checkpoint is one of classic topics, and this topic is a scalable one"
 
 /** Whether the option `topic` names scalable topics. Fails for a mixture, which no position could describe. */
 export const areScalable = (topics: unknown): Effect.Effect<boolean, PulsarError.PulsarError> => {
@@ -33,7 +34,7 @@ export const areScalable = (topics: unknown): Effect.Effect<boolean, PulsarError
     : Effect.succeed(kinds.has(true))
 }
 
-const positionOf = ({ received }: Envelope) => (received.session as ConsumerSession).reader as ReaderPosition
+const oneTopic = "a checkpoint is a position on only one scalable topic; make a reader for each"
 
 const fromOf = (
   to: TopicPosition.Destination | Checkpoint.Checkpoint,
@@ -42,7 +43,10 @@ const fromOf = (
   now: number
 ): Result.Result<From | TopicPosition.PublishTime, string> =>
   Result.gen(function*() {
-    if (Checkpoint.isCheckpoint(to)) return to.positions
+    if (Checkpoint.isCheckpoint(to)) {
+      if (to.partitions === undefined) return to.positions
+      return yield* Result.fail(ofClassicTopics)
+    }
     const given = typeof to !== "function" ? to : yield* Result.try({
       try: () => to({ topic, partition: -1 }),
       catch: (cause) => `the function that gives positions failed: ${cause}`
@@ -103,19 +107,6 @@ export class ScalableReading implements Reading {
     })
   }
 
-  /** An incomplete chunked message comes late, so it must not move the position back. */
-  onRead(message: Envelope): void {
-    const position = positionOf(message)
-    const { messageId } = message
-    if (position.lastRead === undefined || MessageId.Order(position.lastRead, messageId) < 0) {
-      position.lastRead = messageId
-    }
-  }
-
-  onPutBack(message: Envelope): void {
-    positionOf(message).lastRead = TopicPosition.ofMessage(message.messageId, true).after
-  }
-
   readonly horizon: Effect.Effect<Horizon, PulsarError.PulsarError> = Effect.suspend(() =>
     Effect.map(
       Effect.forEach(this.topics, (segments) =>
@@ -149,11 +140,10 @@ export class ScalableReading implements Reading {
     const [segments] = this.topics
     const positions = new Map<number, MessageId.MessageId>()
     for (const segment of segments.layout.current.segments.values()) {
-      const position = segments.sessionOf(segment.id)?.reader as ReaderPosition | undefined
       const start = segments.startOf(segment)
       const after = segments.finished.has(segment.id)
         ? MessageId.latest
-        : position?.lastRead ?? position?.cursor.start ??
+        : cursorOf(segments.sessionOf(segment.id))?.resumesAfter ??
           (typeof start === "object" ? start.after : undefined)
       if (after !== undefined && MessageId.Order(after, MessageId.earliest) !== 0) positions.set(segment.id, after)
     }

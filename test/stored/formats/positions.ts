@@ -75,6 +75,47 @@ const checkpoint = format({
     })
 })
 
+/** Reads a batch to its middle on one partition, and a chunked message on another. A third stays empty. */
+const classicCheckpoint = format({
+  since: { after: "8a2b87d2" },
+  write: (build) =>
+    writing(build, function*(broker) {
+      broker.createPartitionedTopic(name, 3)
+      const [first, second] = [0, 1].map((index) => topicOf(build, `${name}-partition-${index}`))
+      const reader = yield* build.Reader.make({ topic: topicOf(build, name), start: "earliest" })
+      yield* (yield* build.Producer.make({ topic: second, sending: "chunk", maxMessageSize: 400 })).send(textOf(900))
+      const chunked = yield* reader.readNext
+      yield* (yield* build.Producer.make({ topic: first })).sendAll(["a", "b", "c"])
+      const batched = yield* Effect.andThen(reader.readNext, reader.readNext)
+      const checkpoint = yield* reader.checkpoint
+      return {
+        bytes: build.Checkpoint.toBytes(checkpoint),
+        text: build.Checkpoint.toText(checkpoint),
+        last: [batched, chunked].map(({ messageId }) => ({ ...entryOf(messageId), batchIndex: messageId.batchIndex }))
+      }
+    }),
+  open: ({ bytes, last, text }) =>
+    Effect.sync(() => {
+      for (const parsed of [Checkpoint.fromText(text), Checkpoint.fromBytes(bytes)]) {
+        const { partitions } = Result.getOrThrow(parsed)
+        const ids = [0, 1, 2].map((index) => partitions!.get(`${name}-partition-${index}`)!)
+        assert.deepEqual(ids.slice(0, 2).map((id) => ({ ...entryOf(id), batchIndex: id.batchIndex })), last)
+        assert.deepEqual([ids[0].batchSize, MessageId.isEntry(ids[2]), partitions!.size], [3, false, 3])
+      }
+    })
+})
+
+const scalableText = format({
+  since: { after: "8a2b87d2" },
+  write: (build) =>
+    Effect.map(checkpoint.write(build), ({ bytes, last }) => ({
+      text: build.Checkpoint.toText(Result.getOrThrow(build.Checkpoint.fromBytes(bytes))),
+      last
+    })),
+  open: ({ last, text }, release) =>
+    checkpoint.open({ bytes: Checkpoint.toBytes(Result.getOrThrow(Checkpoint.fromText(text))), last }, release)
+})
+
 /** A key must stay on the partition that has its stored messages. */
 const partitions = (since: Release, hashingScheme?: Today.Producer.HashingScheme) => {
   const route = (from: typeof Today) =>
@@ -97,6 +138,8 @@ export const positions = {
   "ids of a partition": ids("5104725", name, (broker) => broker.createPartitionedTopic(name, 3)),
   "ids of a segment": ids("c7c8f2d", scalable, (broker) => broker.createScalableTopic(scalable, 8)),
   "a checkpoint": checkpoint,
+  "a checkpoint of partitions": classicCheckpoint,
+  "a checkpoint of segments as text": scalableText,
   "partitions by default": partitions("5104725"),
   "partitions by murmur3": partitions("5104725", "murmur3"),
   "partitions by boostHash": partitions("203e16d", "boostHash"),
