@@ -201,6 +201,7 @@ export class LoopSource implements Source, Taker {
   private readonly steps: ReadonlyArray<Step> = [
     this.returnedUnused,
     this.catchingUpInItsTurn,
+    this.postponed,
     this.newInItsTurn,
     this.followingInGroup,
     this.doneWaiting,
@@ -216,6 +217,11 @@ export class LoopSource implements Source, Taker {
     return places.turnsUntilBehind === 0 ? this.catchingUp(places) : undefined
   }
 
+  /** A topic may begin only one batch in its line's turn. If a queued one had that turn, a key could wait for the whole backlog. */
+  private postponed({ lanes: { unbegun } }: TopicPlaces<Ticket>): Undecoded | undefined {
+    return this.isOrdered && unbegun.length > 0 ? this.admitted(this.firstOf(unbegun)) : undefined
+  }
+
   private newInItsTurn(places: TopicPlaces<Ticket>): Undecoded | undefined {
     return places.prefersNew ? this.admitted(this.peekNew(places)) : undefined
   }
@@ -227,8 +233,6 @@ export class LoopSource implements Source, Taker {
 
   private doneWaiting({ lanes }: TopicPlaces<Ticket>): Undecoded | undefined {
     if (!this.isOrdered) return undefined
-    const postponed = lanes.unbegun.length === 0 ? undefined : this.admitted(this.firstOf(lanes.unbegun))
-    if (postponed !== undefined) return postponed
     for (let message; (message = this.firstOf(lanes.ready)) !== undefined; lanes.postponeFirstReady()) {
       if (this.admitted(message) !== undefined) return message
     }

@@ -203,6 +203,18 @@ describe("a quiet tenant waits behind no backlog", () => {
     }))
 })
 
+it.effect.each([2, 4, 16])(
+  "with %d workers, a batch that has waited for its key begins before its topic's later ones",
+  (concurrency) =>
+    Effect.gen(function*() {
+      const names = times(10, (i) => `t${i}`)
+      const { consume, sendBatch } = yield* tenants(names)
+      for (const name of names) times(30, (i) => sendBatch(batch(name, i, 8, i < 3 ? "hot" : `k${i}`)))
+      const done = yield* handleUntil(yield* consume(), withRun({ concurrency }), count(2400))
+      for (const name of names) assert.isAtMost(ofTenant(done, name).indexOf(`${name}/hot/2/7`), 56)
+    })
+)
+
 it.effect("a topic that is alone in having messages takes them as a consumer of only that topic does", () =>
   Effect.gen(function*() {
     const callsWith = Effect.fnUntraced(function*(names: ReadonlyArray<string>) {
