@@ -107,6 +107,7 @@ export type {
    */
   TopicMessageId
 } from "./Consumer/position.ts"
+export type { LeftBacklog, RunReport, StopAfter, ToEndOptions } from "./Consumer/toEnd.ts"
 export type {
   /**
    * @category models

@@ -15,7 +15,7 @@
  * await consumer.run(async (message) => console.log(message.value))
  * ```
  */
-export { letterInfo, sentWith } from "./Consumer.ts"
+export { letterInfo, type RunReport, sentWith } from "./Consumer.ts"
 export type { Delivery, Message } from "./Message.ts"
 export type { SendOptions, SendReceipt } from "./Producer.ts"
 export * as PulsarAdmin from "./promises/admin.ts"

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs"
 import { basename, dirname, join } from "node:path"
 import { filesOf } from "../../test/support/testFiles.ts"
 
-const manual = ["docs.", "examples.", "guides.", "released/"]
+const manual = ["docs.", "examples.", "guides.", "guidesJob.", "released/"]
 const chunks = ["Consumer/session/chunks/", "Consumer/session/watch/chunked/", "interop/chunks.", "large/"]
 const positions = ["Consumer/session/position/", "conformance/continuity.", "conformance/rollovers."]
 const reading = ["TableView.", "conformance/continuity.test", "differential/", "large/overlap.", "sweep/"]

@@ -9,6 +9,7 @@ import { Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, Tra
 import { commandLine } from "../cli/topics/transactions.ts"
 import { type Broker, ofPulsar } from "../conformance/broker.ts"
 import { cutTransactions } from "../conformance/cutTransactions.ts"
+import { jobsBesideTransactions } from "../conformance/jobs.ts"
 import { needs, testOn, textTopic } from "../conformance/support.ts"
 import { takeover } from "../conformance/takeover.ts"
 import { transactions } from "../conformance/transactions.ts"
@@ -47,6 +48,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
 
   transactions("transactions on Pulsar", () => broker)
   cutTransactions("cut transactions on Pulsar", () => broker)
+  jobsBesideTransactions("jobs beside transactions on Pulsar", () => broker)
   takeover("takeover on Pulsar", () => broker, ["keyShared"], (way) => way === "runTransactions")
   describe.skipIf(because(version === "2.10.5", "before Pulsar 3.2.3: a topic's last id may name a marker"))(
     "the command line",

@@ -7,6 +7,7 @@ import { chunks } from "./chunks.ts"
 import { cutTransactions } from "./cutTransactions.ts"
 import { deliveries } from "./deliveries.ts"
 import { encrypted } from "./encryption.ts"
+import { jobs, jobsBesideTransactions } from "./jobs.ts"
 import { letters } from "./letters.ts"
 import { newest } from "./newest.ts"
 import { nonPersistent } from "./nonPersistent.ts"
@@ -41,6 +42,8 @@ describe.concurrent("side by side", () => {
   deliveries("deliveries on the TestBroker", () => broker)
   partitions("partitions on the TestBroker", () => broker)
   letters("letters on the TestBroker", () => broker)
+  jobs("jobs on the TestBroker", () => broker)
+  jobsBesideTransactions("jobs beside transactions on the TestBroker", () => broker)
   positions("positions on the TestBroker", () => broker)
   publishTimes("publish times on the TestBroker", () => broker)
   subscriptions("subscriptions on the TestBroker", () => broker)

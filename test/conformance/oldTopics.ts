@@ -57,6 +57,21 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         }))
     }
 
+    for (const newer of [[], ["d"]]) {
+      test(`a job is done with a compacted topic that has ${newer.length} newer keys`, () =>
+        Effect.gen(function*() {
+          const { compact, put, remove, topic } = yield* table(["a", "b", "a", "c"])
+          const options = { topic, subscription: "s", initialPosition: "earliest", readCompacted: true } as const
+          yield* Effect.scoped(Consumer.make(options))
+          yield* Effect.all([remove("c"), compact, put(newer)])
+          const done: Array<string | null> = []
+          const report = yield* (yield* Consumer.make(options)).runToEnd(({ value }) =>
+            Effect.succeed(done.push(value))
+          )
+          assert.deepStrictEqual([done, report.left], [["b", "a", ...newer], []])
+        }))
+    }
+
     describe("a compacted topic whose ledgers are trimmed", () => {
       test("run tries a failed compacted message again, in its place", () =>
         Effect.gen(function*() {

@@ -3,6 +3,7 @@ import { activity } from "./activity.ts"
 import { ofPulsar } from "./broker.ts"
 import { deliveries } from "./deliveries.ts"
 import { encrypted } from "./encryption.ts"
+import { jobs } from "./jobs.ts"
 import { letters } from "./letters.ts"
 import { newest } from "./newest.ts"
 import { nonPersistent } from "./nonPersistent.ts"
@@ -33,6 +34,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
     deliveries("deliveries on Pulsar", () => broker)
     partitions("partitions on Pulsar", () => broker)
     letters("letters on Pulsar", () => broker)
+    jobs("jobs on Pulsar", () => broker)
     positions("positions on Pulsar", () => broker)
     publishTimes("publish times on Pulsar", () => broker)
     subscriptions("subscriptions on Pulsar", () => broker)

@@ -49,6 +49,7 @@ export const start = (cwd: string, command: ReadonlyArray<string>, variables?: V
   const { child, exit, output } = launch(cwd, command, variables)
   onTestFinished(() => void child.kill("SIGKILL"))
   return {
+    exit,
     /** Waits for a text on standard output, and gives the text. */
     printed: (pattern: RegExp): Promise<string> =>
       vi.waitFor(() => {

@@ -137,7 +137,9 @@ describe("the counterparts of the Effect API", () => {
         ]
       : never
     type Gaps<Theirs, Ours> = Missing<Theirs, Ours> | Leaks<Ours>
-    type Of<Method extends "run" | "runBatches" | "runTransactions"> = Parameters<Promises.Consumer<string>[Method]>[1]
+    type Of<Method extends `run${string}` & keyof Core.Consumer.Consumer<string>> = Parameters<
+      Promises.Consumer<string>[Method]
+    >[1]
 
     const none: Array<never> = [] as Array<
       | Gaps<Core.PulsarClient.Options | Core.PulsarClient.ClustersOptions, Promises.ClientOptions>
@@ -153,6 +155,8 @@ describe("the counterparts of the Effect API", () => {
       | Gaps<Core.Consumer.Options<string> | Core.Consumer.StreamOptions, Parameters<Promises.Client["subscribe"]>[0]>
       | Gaps<Core.Consumer.RunOptions<string, unknown>, Of<"run">>
       | Gaps<Core.Consumer.RunBatchesOptions<string, unknown>, Of<"runBatches">>
+      | Gaps<Core.Consumer.RunOptions<string, unknown> & Core.Consumer.ToEndOptions, Of<"runToEnd">>
+      | Gaps<Core.Consumer.RunBatchesOptions<string, unknown> & Core.Consumer.ToEndOptions, Of<"runBatchesToEnd">>
       | Gaps<Core.Consumer.RunTransactionsOptions, Of<"runTransactions">>
       | Gaps<Core.Reader.Options<string>, Promises.ReaderOptions<string>>
       | Gaps<Core.TableView.Options<string>, Promises.TableViewOptions<string>>

@@ -33,6 +33,7 @@ export const slowWithoutBroker = [
   "test/guarantees/receivingSlowly.test.ts",
   "test/guides.test.ts",
   "test/guidesEventTypes.test.ts",
+  "test/guidesJob.test.ts",
   "test/guidesTenants.test.ts",
   "test/package.test.ts",
   "test/progress/",

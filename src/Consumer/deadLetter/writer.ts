@@ -187,6 +187,11 @@ export class LetterWriter {
     }
   }
 
+  /** Whether a write has begun in the background, and not ended. */
+  get isWriting(): boolean {
+    return this.writing.size > 0
+  }
+
   /** Waits until the writes that have begun in the background have ended. */
   readonly awaitWrites: Effect.Effect<void> = Effect.suspend(() =>
     Effect.forEach([...this.writing], Fiber.await, { discard: true })

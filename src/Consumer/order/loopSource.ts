@@ -6,6 +6,7 @@
  * Queued messages of busy keys move into their lanes, which frees their permits. That happens only while a worker looks for a
  * message, and within the budget.
  */
+import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { Fifo } from "../../internal/fifo.ts"
 import type { Envelope, Message } from "../../Message.ts"
@@ -14,7 +15,7 @@ import { type DeliveredEntry, giveBack } from "../messages/deliveredEntry.ts"
 import { isBegunIn } from "../queue/lines.ts"
 import type { MessageQueue, Source } from "../queue/messageQueue.ts"
 import type { Undecoded } from "../queue/queued.ts"
-import type { PartQueue, TopicQueue } from "../queue/topicQueue.ts"
+import type { IsWanted, PartQueue, TopicQueue } from "../queue/topicQueue.ts"
 import { canHold, type Holds } from "./holds.ts"
 import { type LaneName, laneNameOf, laneOfPartition, type Ordering } from "./laneName.ts"
 import { mayFollow, startOf } from "./lanes.ts"
@@ -39,6 +40,14 @@ interface Deps {
   readonly limits: TopicLimits
   /** The receiver queue as a source, which frees the permits of what it gives. */
   readonly plain: PlainSource
+}
+
+/** What a loop still takes before it ends by itself. */
+export interface Remainder {
+  includes(received: DeliveredEntry): boolean
+  wantsRetries(): boolean
+  /** Whether the loop ends as soon as none of these messages can start. */
+  isOver(): boolean
 }
 
 /** A group that is being collected. */
@@ -69,11 +78,21 @@ const turnsOfOthers = 7
 
 type Step = (places: TopicPlaces<Ticket>) => Undecoded | undefined
 
+const isAmong = (remainder: Remainder, { failures, message }: Ticket): boolean =>
+  failures > 0 ? remainder.wantsRetries() : remainder.includes(message.received)
+
+const peekAmong = (remainder: Remainder, topic: TopicQueue, isWanted: IsWanted | undefined): Undecoded | undefined => {
+  const message = topic.peek((part) => remainder.includes(part.items.peek()!.received) && isWanted?.(part) !== false)
+  return message !== undefined && remainder.includes(message.received) ? message : undefined
+}
+
 export class LoopSource implements Source, Taker {
   readonly isOrdered: boolean
   readonly laneOf: LaneName
   /** From `beginGroup` to `endGroup`. */
   group: Group | undefined
+  /** Called when a worker has taken a message. Only a loop that ends by itself sets it. */
+  onTaken: ((message: Undecoded) => void) | undefined
   private readonly settings: Settings
   private readonly deps: Deps
   private workers: Workers | undefined
@@ -89,6 +108,9 @@ export class LoopSource implements Source, Taker {
   private lane: string | undefined
   /** Whether `peek` has found no ticket at all, so that the message needs no place in a lane yet. */
   private isClear = false
+  private remainder: Remainder | undefined
+  /** The tickets that could start, but are not of the remainder. */
+  private readonly passed: Array<Ticket> = []
 
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
@@ -107,8 +129,14 @@ export class LoopSource implements Source, Taker {
     return () => {
       if (queue.preview === this.upcoming) queue.preview = undefined
       this.endGroup()
+      for (const ticket of this.passed.splice(0)) this.deps.holds.places.offer(ticket)
       leave()
     }
+  }
+
+  /** From now on it gives only these messages, one topic after the other. So a drain that is too short still finishes some batches. */
+  giveOnly(remainder: Remainder): void {
+    this.remainder = remainder
   }
 
   onDrained(workers: Workers): void {
@@ -161,7 +189,7 @@ export class LoopSource implements Source, Taker {
 
   lookIn(topic: TopicQueue): Undecoded | undefined {
     if (!this.deps.limits.isOpen(this.topic = topic)) return undefined
-    if (this.isClear) return this.queued = this.admitted(topic.peek())
+    if (this.isClear) return this.queued = this.admitted(this.peekQueued(topic))
     const places = this.deps.holds.places.ofTopic(topic)
     for (const step of this.steps) {
       const message = step.call(this, places)
@@ -172,6 +200,7 @@ export class LoopSource implements Source, Taker {
 
   goOnIn(topic: TopicQueue, line: number): Undecoded | undefined {
     if (!this.deps.limits.isOpen(this.topic = topic)) return undefined
+    if (this.remainder !== undefined) return this.lookIn(topic)
     if (this.isClear) return this.queued = this.deps.plain.goOnIn(topic, line)
     const places = this.deps.holds.places.ofTopic(topic)
     return (this.isOrdered ? this.waitingOfBegun(places, line) : undefined) ?? this.peekNew(places, line)
@@ -192,7 +221,7 @@ export class LoopSource implements Source, Taker {
 
   /** The message, unless it would begin a batch for which its topic must wait in line. */
   private admitted(message: Undecoded | undefined): Undecoded | undefined {
-    const room = Math.max(1, this.group?.room ?? 1)
+    const room = this.remainder === undefined ? Math.max(1, this.group?.room ?? 1) : Infinity
     if (message === undefined || this.deps.queue.turns.admits(this.topic!, message, room)) return message
     return this.ticket = undefined
   }
@@ -267,9 +296,16 @@ export class LoopSource implements Source, Taker {
 
   private firstOf(list: Fifo<Ticket>): Undecoded | undefined {
     for (let ticket; (ticket = list.peek()?.lanes.firstOf(list, this.group)) !== undefined;) {
-      if (this.deps.holds.confirm(ticket)) return this.choose(ticket, list)
+      if (this.remainder !== undefined && !isAmong(this.remainder, ticket)) {
+        ticket.lanes.shift(list)
+        this.passed.push(ticket)
+      } else if (this.deps.holds.confirm(ticket)) return this.choose(ticket, list)
     }
     return undefined
+  }
+
+  private peekQueued(topic: TopicQueue, isWanted?: IsWanted): Undecoded | undefined {
+    return this.remainder === undefined ? topic.peek(isWanted) : peekAmong(this.remainder, topic, isWanted)
   }
 
   /** A busy partition's messages stay queued, so its backlog needs no budget. */
@@ -289,7 +325,7 @@ export class LoopSource implements Source, Taker {
     if (!this.takesNew(own)) {
       return void this.deps.holds.stuck.note(own, topic.name, "paused", () => !this.takesNew(own) && topic.hasMore)
     }
-    for (let message; (message = this.queued = topic.peek(this.isWanted)) !== undefined;) {
+    for (let message; (message = this.queued = this.peekQueued(topic, this.isWanted)) !== undefined;) {
       if (line !== undefined && !isBegunIn(message, line)) break
       if (!this.isOrdered || !canHold(message)) return message
       if (keepsBatches && message.received.batchSize > 1) {
@@ -330,8 +366,8 @@ export class LoopSource implements Source, Taker {
     }
     const topic = ticket?.part.topic.queue ?? this.topic!
     const places = placesOf(topic)
-    const message = ticket?.message ?? queued!
-    queue.turns.end(topic, message)
+    const message = ticket?.message as Message<never> | undefined ?? queued!
+    if (this.remainder === undefined) queue.turns.end(topic, message)
     if (places !== undefined) this.passTurnWithin(places, ticket && list)
     if (group !== undefined) {
       group.topic = topic
@@ -339,8 +375,9 @@ export class LoopSource implements Source, Taker {
       if (this.settings.keepsBatches && !this.isOrdered) group.entry = message.received
     }
     this.ticket = this.queued = undefined
-    if (ticket === undefined) return this.shiftQueued(topic, queued!)
-    this.shiftWaiting(ticket, list!)
+    if (ticket !== undefined) this.shiftWaiting(ticket, list!)
+    else if (!this.shiftQueued(topic, message)) return false
+    this.onTaken?.(message)
     return true
   }
 
@@ -378,6 +415,7 @@ export class LoopSource implements Source, Taker {
   /** At the end of the topic a message that is being handled may still fail, and need a worker. */
   get ending(): MessageQueue["ending"] {
     const { holds: { places }, queue, queue: { ending } } = this.deps
+    if (this.remainder?.isOver() === true) return ending ?? Cause.done()
     if (ending === undefined || !queue.isOver) return ending
     const mayFail = !places.isClearFor(this) || (!this.isOrdered && this.workers?.running.length !== 0)
     return mayFail || !queue.isEmpty ? undefined : ending

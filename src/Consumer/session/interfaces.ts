@@ -16,12 +16,14 @@ import type { PulsarError } from "../../PulsarError.ts"
 import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
 import type { Budget } from "../budget.ts"
 import type { PermitAccount } from "../consumer.ts"
+import type { Acked } from "../messages/ackedBatch.ts"
 import type { DeliveredEntry, Holding, Receipt, Session } from "../messages/deliveredEntry.ts"
 import type { Outstanding } from "../messages/outstanding.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
 import type { Undecoded } from "../queue/queued.ts"
 import type { Settings } from "../settings.ts"
 import type { ReaderHooks } from "./position/readerHooks.ts"
+import type { Role } from "./position/role.ts"
 
 export interface ConsumerSession extends Omit<Session, "chunks">, Lifetime, Observing {
   readonly settings: Settings
@@ -63,12 +65,15 @@ export interface Observing {
     readonly markAtStart: EntryId | undefined
     readonly beganAtEnd: boolean
     readonly closedTopics: number
+    readonly role: Pick<Role, "current">
   }
   readonly permits: PermitAccount
   readonly assemblies: ConsumerView["assemblies"]
   readonly chunks: Session["chunks"] & {
     /** Whether no message waits for chunks, apart from expired ones. */
     readonly isIdle: boolean
+    /** Whether the consumer reads the bytes of a parked message from the spool or the topic. */
+    readonly isReadingAgain: boolean
     readonly held: ReadonlyArray<Held<MessageMetadata>>
     /** The entries that a streamed message still lacks, if all of them were read ahead of the subscription. */
     restOf(received: DeliveredEntry): ReadonlyArray<EntryId> | undefined
@@ -89,6 +94,8 @@ export interface Settling {
   declineId(id: MessageId): void
   acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId): AckWait | void
   flushAcks(): void
+  /** `AckedDuplicates` describes it. */
+  halfDone(): ReadonlyArray<{ readonly entry: EntryId; readonly acked: Acked }>
   /** The application's own call raises the redelivery count of the messages that it has, and interrupts its ordered handlers. */
   redeliverAll(isByApplication?: boolean): void
   redeliverAfter(millis: number): void
@@ -163,7 +170,11 @@ export type Wanted = "any" | "unread"
 export interface Inquiry {
   /** The first entry that has arrived in this epoch. */
   readonly firstArrived: EntryId | undefined
+  /** The furthest entry that has arrived. */
+  readonly furthest: EntryId | undefined
   last(limit: Duration.Duration, wanted?: Wanted): Effect.Effect<Last, PulsarError>
+  /** The subscription's unacknowledged entries. Ask just after `last`, for the reason that `viewOf` gives. */
+  backlog(limit: Duration.Duration): Effect.Effect<number, PulsarError>
   /** Sends a request of `Client/inquiry` to the session's broker, and again after a reconnect. */
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError>
   /**

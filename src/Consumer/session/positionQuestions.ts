@@ -33,6 +33,10 @@ export class PositionQuestions extends SessionComponent<Deps> implements Inquiry
     return this.deps.entryReader.firstArrived
   }
 
+  get furthest(): EntryId | undefined {
+    return this.deps.position.cursor.furthest
+  }
+
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError> {
     const { subscription } = this.deps
     return subscription.ask((connection) => orFail(question(subscription.askerOn(connection))))
@@ -42,6 +46,11 @@ export class PositionQuestions extends SessionComponent<Deps> implements Inquiry
     const { end } = this.deps
     if (wanted === "unread" && end.mayBeMarker) this.advanceMark()
     return this.asOperation("lastMessageIds", limit, this.ask(({ connection }) => end.lastMessage(connection, wanted)))
+  }
+
+  backlog(limit: Duration.Duration): Effect.Effect<number, PulsarError> {
+    const view = this.ask(({ connection }) => this.deps.subscription.view(connection))
+    return this.asOperation("consumerStats", limit, Effect.map(view, ({ backlog }) => backlog))
   }
 
   /**

@@ -170,8 +170,8 @@ export class ReceiveTraps {
       "closed_inside_batch",
       topic,
       `subscription ${this.options.subscription} has a consumer that closes inside a batch, so its acknowledged messages ` +
-        "may be redelivered too; set batchIndexAck if the broker has " +
-        "acknowledgmentAtBatchIndexLevelEnabled, or send smaller batches"
+        "may be redelivered too, and a short job may never advance; use runToEnd, which finishes its batches, set " +
+        "batchIndexAck if the broker has acknowledgmentAtBatchIndexLevelEnabled, or send smaller batches"
     )
   }
 

@@ -373,6 +373,10 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     return this.awaitedFrom === undefined && !hasUnfinished(this.assembly, this.settings.topic)
   }
 
+  get isReadingAgain(): boolean {
+    return this.deps.consumer.memory.readings > 0
+  }
+
   forgetEpoch(): void {
     const { isFirstAfterMove, reader } = this.deps.position
     this.awaitedFrom = undefined
