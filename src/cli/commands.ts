@@ -42,6 +42,7 @@ Exit codes:
   0    all is done: sent and confirmed, or received, written and acknowledged
   1    the broker, the network or a file said no; the one line on standard error tells what to change
   2    the command line can't be right, or lacks --yes; nothing was changed
+  3    consume --to-end has left a part of the backlog
   130  interrupted (Ctrl-C); 143: terminated (SIGTERM). The broker was told goodbye
   141  the reader of standard output went away
 

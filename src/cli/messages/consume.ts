@@ -31,6 +31,7 @@ import { fieldsOf } from "./jsonLine.ts"
 import { makePrinter } from "./printer.ts"
 import { rawTopic } from "./reading.ts"
 import { messageRowOf } from "./rows.ts"
+import { toEnd } from "./toEnd.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -57,6 +58,10 @@ const flags = {
     Flag.withDefault("latest")
   ),
   count: Flags.count("End after this many messages. Default: wait for more until interrupted"),
+  toEnd: Flags.toggle(
+    "to-end",
+    "End when the backlog of the start is done. If the rest of it doesn't come for 5 seconds, end with the exit code 3"
+  ),
   output: Flags.text(
     "output",
     "DIR",
@@ -111,6 +116,9 @@ const subscribe = <A, R>(
 const receive = Effect.fnUntraced(function*(input: Input) {
   if (input.subscription.trim() === "") {
     return yield* Errors.usage("--subscription is empty; give the subscription a name")
+  }
+  if (input.toEnd && Option.isSome(input.count)) {
+    return yield* Errors.usage("--to-end and --count both say when to end; leave out one of them")
   }
   yield* protectSystem(input.subscription, input.allowSystem)
   if (TopicName.isScalable(input.topic) && input.type !== "failover") {
@@ -174,7 +182,12 @@ const receive = Effect.fnUntraced(function*(input: Input) {
           )
       )
     }
-    yield* Stream.runForEachArray(upToCount(consumer.messages), print)
+    yield* input.toEnd
+      ? toEnd(
+        print,
+        (each, options) => consumer.runBatchesToEnd(each, { ...options, maxMessages: messagesAhead / 2, maxWait: 0 })
+      )
+      : Stream.runForEachArray(upToCount(consumer.messages), print)
     return consumer.topic
   })
 
@@ -208,7 +221,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
           })
         )
       const saved = Stream.filter(Stream.mapEffect(consumer.messages, save), (isSaved) => isSaved)
-      yield* Stream.runDrain(upToCount(saved))
+      yield* input.toEnd ? toEnd(save, consumer.runToEnd) : Stream.runDrain(upToCount(saved))
       return consumer.topic
     })
 
@@ -218,7 +231,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
       `${topic} is terminated and had ${state.messages} of ${count} messages; ask for fewer with --count`
     )
   }
-  if (insideBatch.size > 0) {
+  if (insideBatch.size > 0 && !input.toEnd) {
     yield* Effect.logWarning(
       "--count ends inside a batch; its first messages are redelivered, unless the broker has batch index acknowledgement"
     )
@@ -254,6 +267,10 @@ export const consume = Command.make(
     {
       command: "effect-pulsar consume orders -s me --position earliest --count 10",
       description: "Print the first 10 messages and end"
+    },
+    {
+      command: "effect-pulsar consume orders -s audit --to-end",
+      description: "Print the backlog and end"
     },
     {
       command: "effect-pulsar consume orders -s audit --json | jq -r .properties.customer",

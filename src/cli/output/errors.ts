@@ -24,6 +24,8 @@ export const exitCode = {
   failure: 1,
   /** The command line or the configuration is invalid. Nothing was changed. */
   usage: 2,
+  /** `consume --to-end` has ended before its backlog was done. */
+  unfinished: 3,
   /** The command was interrupted with Ctrl-C. */
   interrupted: 130,
   /** The process that read standard output has exited, as in `consume ... | head -1`. */
@@ -50,6 +52,9 @@ export class Midway extends Data.TaggedError("CliMidway")<{ readonly cause: unkn
 
 export const failure = (message: string, cause?: unknown): Failure =>
   new Failure({ message: oneLine(message), code: exitCode.failure, details: causesOf(cause) })
+
+export const unfinished = (message: string): Failure =>
+  new Failure({ message: oneLine(message), code: exitCode.unfinished })
 
 export const usage = (message: string): Failure => new Failure({ message: oneLine(message), code: exitCode.usage })
 
