@@ -83,6 +83,9 @@ export const missed = (name: string, getBroker: () => Broker, getAdmin: () => Ad
             if (!readCompacted && !(yield* isBefore("3.2.3"))) yield* missesOnce(seeker)
             assert.deepStrictEqual(yield* readAll(seeker), newer)
 
+            const atLast = yield* Reader.make({ topic, start: "latest", inclusive: true, readCompacted })
+            assert.deepStrictEqual(yield* readAll(atLast), newer)
+
             const skipping = yield* Reader.make({ topic, start: id, inclusive: true, readCompacted, onMissed: "skip" })
             const strict = yield* Reader.make({ topic, start: id, readCompacted, onMissed: "failInDoubt" })
             yield* missesOnce(strict)
