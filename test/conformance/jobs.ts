@@ -136,9 +136,11 @@ export const jobs = (name: string, getBroker: () => Broker) =>
 
     play("a job leaves what a peer holds", function*({ note, open, send, topic, type }) {
       if (type === "exclusive") return
+      const both = yield* Effect.all([open(), open()])
       yield* send("a")
-      yield* (yield* open({ name: "a" })).receive
-      const { left } = yield* (yield* open({ name: "b" })).runToEnd(note, impatient)
+      // The broker chooses which of them gets the message.
+      const holder = yield* Effect.raceAll(both.map((one, index) => Effect.as(one.receive, index)))
+      const { left } = yield* both[1 - holder].runToEnd(note, impatient)
       same(left, [{ topic: topic.name, backlog: 1, why: type === "failover" ? "passive" : "withheld" }])
     })
 
