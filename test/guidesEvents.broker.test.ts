@@ -60,19 +60,25 @@ describe.skipIf("missing" in given)("live events for browsers", () => {
     onTestFinished(async () => void await worker.terminate())
     worker.on("message", ([i, event]) => seen[i].push(event))
     const allHave = (count: number) =>
-      vi.waitFor(() => seen.forEach((events) => assert.isAtLeast(events.length, count)), { timeout: 60_000 })
+      vi.waitFor(() => seen.forEach((events) => assert.isAtLeast(events.length, count)), {
+        interval: 5,
+        timeout: 60_000
+      })
 
     await using client = new Client({ serviceUrl: given.serviceUrl })
     const producer = await client.createProducer({ topic: Topic.make(name, { codec: Codec.string }) })
     const sent: Array<string> = []
     const keyOf = (event: string) => event.split(" ")[0]
-    /** Sends batches, and disturbs the servers while the browsers are getting events. */
-    const round = async (disturb: () => unknown) => {
-      const events = Array.from({ length: 300 }, (_, i) => `${i % 10} ${sent.length + i}`)
+    const send = () => {
+      const events = Array.from({ length: 40 }, (_, i) => `${i % 10} ${sent.length + i}`)
       sent.push(...events)
-      const began = new Promise((resolve) => worker.once("message", resolve))
-      await Promise.all([began, producer.sendAll(events, (event) => ({ key: keyOf(event) }))])
+      return producer.sendAll(events, (event) => ({ key: keyOf(event) }))
+    }
+    /** Disturbs the servers while all browsers are getting batches, and sends more before they can be back. */
+    const round = async (disturb: () => unknown) => {
+      await Promise.all([allHave(sent.length + 2), send()])
       await disturb()
+      await send()
     }
     await allHave(1)
     await round(() => {
@@ -85,7 +91,6 @@ describe.skipIf("missing" in given)("live events for browsers", () => {
       return replicas[0].printed(/^cut$/m)
     })
     await round(balancer.cut)
-    await round(() => {})
     await allHave(1 + sent.length)
     for (const [first, ...events] of seen) {
       assert.strictEqual(first, "start")
