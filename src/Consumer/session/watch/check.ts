@@ -20,7 +20,8 @@ export interface WatchDeps {
   readonly redelivery: Redelivery
   readonly shared: SharedChunks | undefined
   readonly stored: StoredChunks
-  readonly onTopicClosed: () => void
+  /** Subscribes again. Without a proof, nothing warns. */
+  readonly onTopicClosed: (isProven: boolean) => void
   /** Called when an entry follows the extra permit of a passive consumer. */
   readonly onEntryWhilePassive: () => void
   /** Called at each check that finds no backlog, until an entry arrives. */

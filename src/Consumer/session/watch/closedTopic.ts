@@ -27,14 +27,9 @@ const leastReadings = 2
  */
 const halvingMillis = { first: 45_000, later: 500 }
 
-interface Deps extends CheckDeps {
-  /** Subscribes again without a warning. */
-  readonly onSuspicion: () => void
-}
-
 /** What one subscribe has done to learn its rate. */
 interface Trial {
-  /** Whether the application has begun to receive. */
+  /** Whether the application has begun to receive. A paused one has not, even if it waits. */
   isReceiving: boolean
   /** The void acknowledgements since the latest reading. */
   voidAcks: number
@@ -43,7 +38,7 @@ interface Trial {
   rate: number | undefined
 }
 
-export class ClosedTopic extends SessionComponent<Deps> implements Check {
+export class ClosedTopic extends SessionComponent<CheckDeps> implements Check {
   private isOpen = false
   /** The cut-offs before the latest subscribe that may have created the subscription, and its time. */
   private created: { readonly cutOffs: number; readonly at: number } | undefined
@@ -94,8 +89,8 @@ export class ClosedTopic extends SessionComponent<Deps> implements Check {
 
   /** Any acknowledgement makes the broker announce the end of a terminated topic, after which the application can't seek. */
   private acknowledgeVoid(trial: Trial): void {
-    const { ackSender, consumer: { queue }, subscription, watch } = this.deps
-    trial.isReceiving ||= watch.furthest !== undefined || queue.isAwaited
+    const { ackSender, buffer, consumer: { queue }, subscription, watch } = this.deps
+    trial.isReceiving ||= watch.furthest !== undefined || (queue.isAwaited && !buffer.permits.isExhausted)
     if (!trial.isReceiving || subscription.isSeeking) return
     ackSender.sendVoid()
     trial.voidAcks++
@@ -131,7 +126,7 @@ export class ClosedTopic extends SessionComponent<Deps> implements Check {
       if (mayMiss || !isIdle || subscription.isSeeking) return
       this.maySuspect = false
       this.trial = undefined
-      this.deps.onSuspicion()
+      this.deps.onTopicClosed(false)
     })
   }
 

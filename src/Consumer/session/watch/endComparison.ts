@@ -93,7 +93,7 @@ export class EndComparison extends SessionComponent<CheckDeps & { readonly onGro
         return wait
       }
       if (!before.isSuspect) return confirmMillis
-      this.deps.onTopicClosed()
+      this.deps.onTopicClosed(true)
       return undefined
     })
   }

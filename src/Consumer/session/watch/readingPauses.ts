@@ -2,11 +2,14 @@
  * Makes the readings that find nothing ever rarer. Delayed, slow and failing messages look like a stall for as long as a service runs, and
  * each reading is a subscription. Mutable, without an Effect runtime. Times are in milliseconds.
  */
-const firstMillis = 5000
+import { minuteMillis } from "./minutes.ts"
+
+/** A consumer that expects no chunks looks only once a minute, so shorter pauses would only put off the long ones. */
+const firstMillis = { withChunks: 5000, calm: minuteMillis }
 const longestMillis = 3_600_000
 
 class Pause {
-  private millis = firstMillis
+  private millis = 0
   private until = -Infinity
 
   isOver(now: number): boolean {
@@ -19,8 +22,8 @@ class Pause {
     this.millis = Math.min(2 * this.millis, longestMillis)
   }
 
-  reset(): void {
-    this.millis = firstMillis
+  reset(millis: number): void {
+    this.millis = millis
     this.until = -Infinity
   }
 }
@@ -34,9 +37,14 @@ export class ReadingPauses {
   /** Before a reading of the later entries. */
   readonly search = new Pause()
 
-  reset(): void {
-    this.probe.reset()
-    this.oldest.reset()
-    this.search.reset()
+  constructor(expectsChunks: boolean) {
+    this.reset(expectsChunks)
+  }
+
+  reset(expectsChunks: boolean): void {
+    const millis = expectsChunks ? firstMillis.withChunks : firstMillis.calm
+    this.probe.reset(millis)
+    this.oldest.reset(millis)
+    this.search.reset(millis)
   }
 }

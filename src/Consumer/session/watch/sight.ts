@@ -60,8 +60,10 @@ export class Sights extends SessionComponent<Pick<CheckDeps, "chunks" | "watch">
         return answer
       })
     )
-    // A non-durable session needs the positions themselves, which show a lost or moved cursor.
-    const calmLast = this.settings.positionKind === "durable" ? once(() => this.askCalmly(last, view)) : last
+    // A non-durable session needs the positions themselves, which show a lost or moved cursor. But delayed messages may stay for long.
+    const { positionKind, singleActive } = this.settings
+    const mayReuse = positionKind === "durable" || (!singleActive && this.known !== undefined)
+    const calmLast = mayReuse ? once(() => this.askCalmly(last, view)) : last
     return { connection, isMinute, last, view, calmLast }
   }
 

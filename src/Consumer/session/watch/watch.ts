@@ -36,7 +36,7 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
   arrivals = 0
   freshArrivals = 0
   hasSeenChunk = false
-  readonly pauses = new ReadingPauses()
+  readonly pauses = new ReadingPauses(this.settings.hasChunkOptions)
   private readonly silence: Silence = new Silence(this.deps, {
     ...this.deps,
     watch: this,
@@ -137,13 +137,12 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
   }
 
   private makeClosedTopic(): ClosedTopic {
-    const leave = (isProven: boolean) => {
+    const onTopicClosed = (isProven: boolean) => {
       if (!isProven) this.oldest?.onIdleResubscribe()
       this.silence.onTopicClosed(isProven)
-      this.deps.onTopicClosed()
+      this.deps.onTopicClosed(isProven)
     }
-    const deps = { ...this.deps, watch: this, onTopicClosed: () => leave(true), onSuspicion: () => leave(false) }
-    return new ClosedTopic(this.deps, deps)
+    return new ClosedTopic(this.deps, { ...this.deps, onTopicClosed, watch: this })
   }
 
   onResubscribe(): void {
@@ -163,7 +162,7 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     if (isChunk(metadata)) {
       if (!this.hasSeenChunk) this.oldest?.onFirstChunk()
       this.hasSeenChunk = true
-      this.pauses.reset()
+      this.pauses.reset(true)
     }
     if (this.mayWithhold) this.oldestEntry.want()
     if (

@@ -127,6 +127,10 @@ describe("after two minutes, at most one question a minute", () => {
   const trickle = Effect.forever(
     Effect.flatMap(Random.nextBetween(3000, 60_000), (gap) => Effect.delay(send("a"), gap))
   )
+  const nonDurable = Effect.flatMap(
+    Consumer.make({ topic, subscription: "s", type: "keyShared", durable: false }),
+    ({ run }) => Effect.forkScoped(run(handle))
+  )
   const takesTime = Effect.flatMap(
     subscribe("shared"),
     ({ run }) => Effect.forkScoped(run(() => Effect.sleep("20 seconds"), { concurrency: 10, drainTimeout: 0 }))
@@ -153,6 +157,10 @@ describe("after two minutes, at most one question a minute", () => {
     "one delayed message": [
       { replicas: workers("keyShared", 1), traffic: sendDelayed(48 * hour) },
       { subscriptions: 0, lastIds: minutes / 15, statistics: minutes - minutes / 15 + 1 }
+    ],
+    "one delayed message for a non-durable consumer": [
+      { replicas: [nonDurable], traffic: sendDelayed(48 * hour) },
+      { subscriptions: 0, lastIds: minutes / 15, statistics: minutes, questions: minutes }
     ],
     "an idle reader and table view": [{ replicas: [reader, TableView.make({ topic })], traffic: send("a") }, reading]
   }, from + minutes * minute)

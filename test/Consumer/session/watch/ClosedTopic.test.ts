@@ -215,20 +215,25 @@ describe("a consumer on an open topic", () => {
       assert.isNotEmpty(broker.commands.filter(isCheck))
     }))
 
-  it.effect("can still seek on a terminated topic, if it has not begun to receive", () =>
-    Effect.gen(function*() {
-      const { broker, consume, plain } = yield* stage({
-        serverVersion: "Pulsar Server4.0.8",
-        quirks: { announcesEndOnce: true }
+  it.effect.each([["has not begun to receive", false], ["waits while it is paused", true]] as const)(
+    "can still seek on a terminated topic, if it %s",
+    ([, startPaused]) =>
+      Effect.gen(function*() {
+        const { broker, consume, plain } = yield* stage({
+          serverVersion: "Pulsar Server4.0.8",
+          quirks: { announcesEndOnce: true }
+        })
+        plain("a")
+        broker.terminate("t")
+        yield* Effect.scoped(Effect.andThen(consume({ initialPosition: "latest" }), pass(1)))
+        const consumer = yield* consume({ initialPosition: "latest", startPaused })
+        const early = startPaused ? yield* receiving(consumer) : undefined
+        yield* passLong(130)
+        assert.isEmpty(broker.commands.filter(isVoid))
+        yield* Effect.andThen(consumer.seek("earliest"), consumer.resume)
+        assert.strictEqual((yield* early === undefined ? consumer.receive : Fiber.join(early)).value, "a")
       })
-      plain("a")
-      broker.terminate("t")
-      yield* Effect.scoped(Effect.andThen(consume({ initialPosition: "latest" }), pass(1)))
-      const consumer = yield* consume({ initialPosition: "latest" })
-      yield* passLong(130)
-      yield* consumer.seek("earliest")
-      assert.deepStrictEqual(yield* rest(consumer), ["a"])
-    }))
+  )
 })
 
 describe("a consumer on an open topic whose broker shows no rate", () => {
@@ -279,6 +284,19 @@ describe("a consumer on an open topic whose broker shows no rate", () => {
         assert.isEmpty(yield* rest(consumer))
       }))
   }
+
+  it.effect("causes no warning of an outage if several consumers subscribe again one after the other", () =>
+    Effect.gen(function*() {
+      const log = logs()
+      const { broker, consume } = yield* log.within(pulsar)
+      for (let i = 0; i < 4; i++) {
+        yield* Effect.flatMap(log.within(consume({ type: "shared" })), receiving)
+        yield* Effect.andThen(TestClock.adjust(700), settle)
+      }
+      yield* Effect.andThen(passLong(355), pass(20))
+      assert.lengthOf(broker.commands.filter(isOwn), 8)
+      assert.deepStrictEqual(log.lines, [])
+    }))
 
   it.effect("stays on Pulsar 4.2, which counts no void acknowledgement", () =>
     Effect.gen(function*() {

@@ -37,6 +37,23 @@ test("forgotten permits are granted again when a backlog appears", function*({ b
   assert.deepStrictEqual(handled, ["a:0"])
 })
 
+test(
+  "forgotten permits are granted again within two minutes, although delayed messages have caused silences",
+  function*({ broker, handled, small, worker }) {
+    broker.publishRaw(topic.name, { deliverAtTime: Number.MAX_SAFE_INTEGER }, "delayed")
+    yield* Effect.andThen(worker({ type: "shared", receiverQueueSize: 1 }), Effect.sleep("3 minutes"))
+    small("a")
+    yield* Effect.sleep("10 seconds")
+    // The broker has used all permits when it loses the next ones.
+    const { availablePermits } = broker.stats(topic.name).subscriptions["s"].consumers[0]
+    const lost = broker.commands.length
+    broker.on("FLOW", "always", TestBroker.drop, { where: ({ at }) => at < broker.commands[lost - 1].at + 20_000 })
+    for (let i = 0; i <= availablePermits; i++) small("b")
+    yield* Effect.sleep("130 seconds")
+    assert.lengthOf(handled, availablePermits + 2)
+  }
+)
+
 for (const [later, seconds] of [[[], 600], [["b"], 125]] as const) {
   test(
     `a Stream that acknowledges nothing ends within ${seconds} s of a termination, with ${later.length} new messages`,

@@ -65,7 +65,7 @@ export class Search extends SessionComponent<CheckDeps & { readonly received: Re
     if (!this.hasFlowed || scene.isFull || !hasStopped(backlog, this.explained)) return
     this.hasFlowed = false
     this.hasAlarmed ||= this.longestMillis > 0
-    pauses.reset()
+    pauses.reset(expectsChunks)
   }
 
   private get plainUntil(): EntryId | undefined {

@@ -136,7 +136,7 @@ export class Standstill extends SessionComponent<CheckDeps & { readonly beginnin
           return judge() !== "read"
         }, !this.knowsOfChunks)
         if (reading.oldest !== undefined) reading.oldest.reached = reading.reached
-        if (reading.chunkCount > chunkCount) pauses.reset()
+        if (reading.chunkCount > chunkCount) pauses.reset(true)
         else if (!isSearch) pauses.oldest.begin(timers.now)
         // The probe would only read the same entry.
         if (first === undefined) pauses.probe.begin(timers.now)
