@@ -94,18 +94,16 @@ export type Options =
      */
     readonly store?: Store | undefined
     /**
-     * How long the store may be silent. Default 1 minute. The limit also applies to encoding, if the wrapped codec has no timeout of
-     * its own.
+     * How long the store may be silent. Default 1 minute. A shorter time notices an outage sooner, and a slow store
+     * needs a longer one. It also limits encoding, if the wrapped codec has no timeout of its own. The producer's
+     * `sendTimeout` starts only when the value and the earlier ones are stored.
      *
-     * - With the S3 and file stores, a call fails when neither it nor an earlier one has moved a byte for this long. Socket buffers hide
-     *   an upload's end, so that gets up to twice as long.
-     * - A store of your own has this long for each call, from the call's turn on, and for each piece of a stream. If a call times out
-     *   and no other has ended meanwhile, the waiting calls fail with it.
+     * - With the S3 and file stores, a call fails when neither it nor an earlier one has moved a byte for this long.
+     *   Socket buffers hide an upload's end, so that gets up to twice as long.
+     * - A store of your own has this long for each call, from the call's turn on, and for each piece of a stream. If a
+     *   call times out and no other has ended meanwhile, the waiting calls fail with it.
      * - To finish a stream, or any object in our stores, the store has this long again for each 64 MiB.
-     *
-     * A stream's source has no time limit, and neither has the wrapped codec's `encodeStream`, which may read it.
-     *
-     * The producer's `sendTimeout` starts when the value and the earlier ones are stored.
+     * - A stream's source has no time limit, and neither has the wrapped codec's `encodeStream`, which may read it.
      */
     readonly timeout?: Duration.Input | undefined
   }

@@ -97,16 +97,16 @@ export interface ConsumerOptions {
   /** The source of the private keys. */
   readonly keys: PrivateKeys
   /**
-   * What happens to a message that can't be decrypted, because none of its keys is available or its bytes were altered:
+   * What happens to a message that can't be decrypted, because none of its keys is available or its bytes were altered.
+   * Default `"fail"`, which loses nothing and suits a key that may come late.
    *
-   * - `"fail"`, the default: the message is not delivered. It is tried again after `nackDelay` or `nackBackoff` (at least a
-   *   second), until this or another consumer has the key. An ordered loop holds the message's key meanwhile, except on Shared.
-   * - `"discard"`: the message is acknowledged, and so is lost.
-   * - `"consume"`: `deliveries` delivers the message still encrypted, as an `Undecodable` with an
-   *   {@link EncryptionContext}. For all other ways of receiving, `onUndecodable` decides.
-   *
-   * With `"fail"`, the tries of an ordered loop use no attempt. With `"consume"`, the message holds its key too, unless
-   * `onUndecodable` drops it, and each of its deliveries uses an attempt.
+   * - `"fail"` tries the message again after `nackDelay` or `nackBackoff`, and at least a second, until this or another
+   *   consumer has the key. An ordered loop uses no attempt for that, and holds the message's key meanwhile, except on
+   *   Shared.
+   * - `"discard"` acknowledges the message, so it is lost.
+   * - `"consume"` lets `deliveries` emit it still encrypted, as an `Undecodable` with an {@link EncryptionContext}. For
+   *   all other ways of receiving, `onUndecodable` decides. Unless that drops the message, it holds its key too, and
+   *   each delivery uses an attempt.
    *
    * On Shared, a message with a chunk that couldn't be decrypted may be late by `chunks.expireIncompleteAfter`.
    */

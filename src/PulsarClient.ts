@@ -104,15 +104,14 @@ export interface Options {
    */
   readonly connectTimeout?: Duration.Input | undefined
   /**
-   * The time limit for one request to the broker. It also limits the whole creation of a producer or consumer,
-   * including retries. Default 30 seconds.
+   * The time limit for one request to the broker, and for the whole creation of a producer or consumer with its
+   * retries. Default 30 seconds. A shorter time reports an outage sooner, and a slow network needs a longer one.
    *
-   * The client doesn't take a late answer for "no more messages". So on a slow network, a call waits or fails:
+   * The client never takes a late answer for "no more messages":
    *
    * - `messagesToEnd`, `hasNext` and `lastMessageIds` fail if the broker doesn't say where the topic ends, and the next
    *   call asks again. On a terminated topic, a dispatch rate limit can make them fail too.
-   * - No chunked message expires while the network pauses, and no consumer takes the pause for the end of a terminated
-   *   topic.
+   * - While the network pauses, no chunked message expires, and no terminated topic counts as ended.
    * - `runTransactions` waits as if an open transaction withheld messages.
    */
   readonly operationTimeout?: Duration.Input | undefined
@@ -151,57 +150,49 @@ export interface Options {
    */
   readonly maxConcurrentLookups?: number | undefined
   /**
-   * Whether idle consumers keep asking the broker why nothing arrives. Default true.
+   * Whether idle consumers keep asking the broker why nothing arrives, once a minute for each partition. Default true.
    *
-   * A healthy consumer asks once a minute for each partition, and `false` spares a broker with many idle ones that question.
-   * No consumer, reader or view then checks for a closed topic. An idle durable
-   * consumer asks nothing after the first minute of a subscribe, unless it has had a chunk on that partition, or has
-   * `chunks.unloadOnStall`. The checks for a consumer's own unacknowledged messages stay, and so does a
-   * Shared consumer's search for chunks in a backlog, such as one of delayed messages.
-   *
-   * No message is lost, but some stalls then last until a reconnect or an unload, without a warning. See
-   * docs/broker-issues.md#without-idle-checks. Keep the default for chunks on a Shared subscription.
-   *
-   * These stalls then go unnoticed:
+   * `false` suits thousands of idle partitions, but not chunks on Shared. docs/broker-issues.md#background-requests
+   * says which requests it spares. No message is lost, but these stalls then go unnoticed until a reconnect or an
+   * unload:
    *
    * - A consumer, reader or view has subscribed during an unload or deletion, and is left on the closed topic.
    * - The broker has forgotten a durable consumer or its permits, or has stopped dispatching, as it can on Key_Shared.
-   * - The broker has reached its limit of unacknowledged messages, or can't read an entry. An unload doesn't remove
-   *   these causes.
+   * - The broker has reached its limit of unacknowledged messages, or can't read an entry. An unload doesn't cure
+   *   these.
    * - A Shared subscription stalls at a chunked message, and no remaining consumer has had a chunk.
    *
-   * Terminated topics still end, and readers still notice skipped messages.
+   * An idle durable consumer then asks only in the first minute after a subscribe, unless it has had a chunk on that
+   * partition, or has `chunks.unloadOnStall`. Consumers still check their own unacknowledged messages, and Shared ones
+   * search a backlog for chunks. Terminated topics still end, and readers still notice skipped messages.
    */
   readonly idleChecks?: boolean | undefined
   /**
-   * Whether producers create a span for each send and propagate its context, and `run` handles each message in a child
-   * span. See `Tracing`. Producers and consumers can override it with their own option. Default false.
+   * Whether a trace continues from a message's sender to its handler. Default false. It suits services that export
+   * traces, and costs spans and a property in each message. Producers and consumers can override it with their own
+   * option. See `Tracing`, and docs/observing.md#tracing.
    *
    * - Each `send`, `sendAll` and `sendStream` makes a span `send <topic>`.
    * - `run` handles each message in a span `process <topic>`, a child of the sender's span and never of the span around
-   *   `run`.
+   *   `run`. A failed handler's log line has that span's IDs, but comes too late to be one of its events.
    * - `runBatches` and `runTransactions` start a new trace for each call, with a link to each sender. Each transaction
    *   has a span.
    * - A message keeps an existing `traceparent`, so dead letters and retries stay in the original trace.
    * - The attributes follow OpenTelemetry's
    *   [conventions](https://opentelemetry.io/docs/specs/semconv/messaging/messaging-spans/) for messaging.
-   *
-   * The log line of a failed handler has the IDs of the handler's span. That span has ended by then, so the line is not
-   * one of its events.
    */
   readonly tracing?: boolean | undefined
   /**
-   * The attribute that separates the metric series of producers and consumers. With thousands of topics choose `"namespace"`,
-   * or `"none"` for no such series. Default `"topic"`.
+   * The attribute that separates the metric series of producers and consumers. Default `"topic"`, which adds about 20
+   * series for each topic. With thousands of topics choose `"namespace"`, or `"none"` for no such series. The other
+   * metrics and the inspector stay as they are. See docs/observing.md#metrics.
    *
-   * - The attribute `topic` is the topic's name without a partition suffix. `producer` is the producer's option `name`,
-   *   if it is set. For a reader, `subscription` is its option `subscription`, or else its `subscriptionPrefix`.
-   * - With `"namespace"`, the attribute `namespace`, such as `shop/prod`, replaces `topic` and `producer`. The option
-   *   changes neither the other metrics nor the inspector.
-   * - Producers and consumers with equal attributes share a series, which ends when the last of them closes.
-   * - Their counters are exported from the start, with the value zero, so an alert sees the first failure. Only a rare
-   *   `reason`, such as `StreamError`, has no series until its first failure. Likewise, `pulsar_warnings` has no series
-   *   for a code until that code occurs.
+   * - `topic` has no partition suffix, and `producer` is the producer's option `name`, if it is set. A reader's
+   *   `subscription` is its option `subscription`, or else its `subscriptionPrefix`.
+   * - With `"namespace"`, the attribute `namespace`, such as `shop/prod`, replaces `topic` and `producer`.
+   * - Producers and consumers with equal attributes share a series.
+   * - Their counters start at zero, so an alert sees the first failure. Only a rare `reason`, such as `StreamError`,
+   *   and each code of `pulsar_warnings` have no series until they occur.
    */
   readonly metrics?: "topic" | "namespace" | "none" | undefined
   /**

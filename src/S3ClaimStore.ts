@@ -42,12 +42,13 @@ export interface Options {
    */
   readonly credentials: Credentials | Effect.Effect<Credentials, unknown>
   /**
-   * More headers to sign and send, such as `{ "x-amz-server-side-encryption": "aws:kms" }`. Each goes only on the requests
-   * that take it. No value appears in an error, a log or a span. Default: none.
+   * More headers to sign and send, for a bucket that needs encryption, a storage class or a gateway's token. By default
+   * there are none. No value appears in an error, a log or a span.
    *
-   * To choose a KMS key, add `x-amz-server-side-encryption-aws-kms-key-id`. A header that the store sets itself, such
-   * as `Content-MD5`, is refused. The values are the same for every request. So for an Object Lock retention, use the
-   * bucket's default retention instead of a header with a date.
+   * - For KMS, set `{ "x-amz-server-side-encryption": "aws:kms" }`, and choose a key with
+   *   `x-amz-server-side-encryption-aws-kms-key-id`.
+   * - A header that the store sets itself, such as `Content-MD5`, is refused.
+   * - The values never change, so for Object Lock use the bucket's default retention instead of a header with a date.
    *
    * | header | is sent with |
    * | --- | --- |

@@ -39,12 +39,16 @@ export interface Options<A>
   /** The topic to read. A tombstone or an empty payload deletes its key, even if the codec is not nullable. */
   readonly topic: Readable<A | null>
   /**
-   * What happens with a message that can't be read: the codec fails, a claim check's store refuses the object, or compaction has
-   * destroyed its chunks. By default the view goes on, and reads of that key and of all values fail until the key has a readable
-   * value. If the keys are unknown, as in a damaged entry or a batch that can't be decrypted, the view fails permanently.
+   * What happens to a message that can't be read, because the codec fails, a claim check's store refuses the object, or
+   * compaction has destroyed its chunks.
    *
-   * With `"skip"` the key keeps its previous value, with a warning. With `"fail"` the view fails permanently. Except with
-   * `"fail"`, the view retries a refused object. It also waits out an outage of the store, and `refresh` fails meanwhile.
+   * - By default the view goes on, but reads of that key and of all values fail until the key has a readable value. If
+   *   the keys are unknown, as in a damaged entry or a batch that can't be decrypted, the view fails permanently.
+   * - `"skip"` keeps the key's previous value, with a warning. It suits those who prefer a stale value to an error.
+   * - `"fail"` makes the view fail permanently.
+   *
+   * Except with `"fail"`, the view retries a refused object. It also waits out an outage of the store, and `refresh`
+   * fails meanwhile.
    */
   readonly onUndecodable?: "skip" | "fail" | undefined
 }

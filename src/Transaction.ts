@@ -24,16 +24,14 @@ export interface Options {
    */
   readonly timeout?: Duration.Input | undefined
   /**
-   * Set it for `topic://` topics, which have their own coordinators. A transaction takes either them or `persistent://` topics,
-   * and refuses the other kind with a `NotAllowedError`. Default false, and in a nested call the kind of the outer one.
+   * Whether the transaction is for `topic://` topics, which have their own coordinators. It takes either those or
+   * `persistent://` topics, and refuses the other kind with a `NotAllowedError`. The default is false, and in a nested
+   * call the kind of the outer one.
    *
-   * In such a transaction, a producer sends one entry at a time to each segment, and its other sends to that segment
-   * wait meanwhile. So leave batching on, and put at most some hundred delayed messages into a transaction, because
-   * they are never batched.
-   *
-   * With an HTTP service URL, make a producer or consumer of a scalable topic before the first transaction. If topics
-   * aren't created automatically, the role also needs its permission for the whole namespace, and not only for the
-   * topic.
+   * - In such a transaction, a producer sends one entry at a time to each segment, and its other sends there wait. So
+   *   leave batching on, and send at most some hundred delayed messages, because they are never batched.
+   * - With an HTTP service URL, make a producer or consumer of a scalable topic before the first transaction. If topics
+   *   aren't created automatically, the role also needs its permission for the whole namespace.
    */
   readonly scalable?: boolean | undefined
 }

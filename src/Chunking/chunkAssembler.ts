@@ -85,17 +85,16 @@ export interface ChunkOptions {
    */
   readonly maxPendingChunkedMessages?: number | undefined
   /**
-   * The memory limit for unfinished messages, in bytes, for all partitions together. Beyond that, the messages that have waited
-   * longest are parked. One message that is larger than the limit is held beside the others. 0 means no limit. Default 64 MiB.
+   * The memory limit for the unfinished messages of all partitions together. Default 64 MiB, and 0 means no limit.
+   * Beyond it, the messages that have waited longest are parked, and are read again when they are complete. See
+   * docs/chunking.md#memory.
    *
-   * To avoid parking, allow for all messages that are unfinished at once. In a backlog, that is at least one message
-   * for each partition. If a gigabyte of parked messages overlaps, reading them can be several times slower. `spooling`
-   * helps, and so does a lower `dbStorage_readAheadCacheBatchSize` on the bookies.
+   * A higher limit trades memory for speed, which suits topics with many writers or partitions. To avoid parking, allow
+   * for all messages that are unfinished at once. In a backlog, that is at least one for each partition.
    *
-   * The consumer needs more memory in these cases:
-   *
-   * - While it reads a parked message from the topic, it may hold that message too.
-   * - During decompression a message is in memory twice.
+   * - If a gigabyte of parked messages overlaps, reading them can be several times slower. `spooling` helps, and so
+   *   does a lower `dbStorage_readAheadCacheBatchSize` on the bookies.
+   * - The consumer may also hold one message that is larger than the limit, and a parked one that it is reading again.
    * - While the broker refuses temporary subscriptions, each partition may hold one message beyond the limit.
    */
   readonly maxPendingChunkBytes?: Size | undefined
@@ -125,42 +124,38 @@ export interface ChunkOptions {
    */
   readonly stallTimeout?: Duration.Input | undefined
   /**
-   * Whether the consumer unloads a partition whose Shared subscription the broker has stalled on a chunked message, as it does after a
-   * consumer was killed. It needs a provided `PulsarAdmin`. An unload reconnects all clients of the partition, and redelivers the
-   * unacknowledged messages of all its subscriptions. Default false.
+   * Whether the consumer unloads a partition whose Shared subscription has stalled on a chunked message, as after a
+   * consumer was killed. Default false. It suits those who can't wait for `rescueAfter`, because it acts after about 40
+   * seconds. But an unload reconnects all clients of the partition, and redelivers the unacknowledged messages of all
+   * its subscriptions. See docs/chunking.md#after-a-kill.
    *
-   * - The admin client's role must be allowed to read the topic's statistics and policies, and to unload it.
-   * - A consumer unloads after about 40 seconds, and a partition is unloaded at most once a minute.
+   * - It needs a provided `PulsarAdmin`, whose role may read the topic's statistics and policies, and unload it.
+   * - A partition is unloaded at most once a minute. Different subscriptions take turns, so the clocks of their
+   *   machines must agree within a second.
    * - Nothing is unloaded while any consumer is paused or has a full queue, or under a dispatch rate limit.
-   * - Different subscriptions take turns, so the clocks of their machines must agree within a second.
    */
   readonly unloadOnStall?: boolean | undefined
   /**
-   * How long a chunked message may stay the oldest unacknowledged message of a Shared subscription while no consumer
-   * holds it. One consumer then rescues that message: it reads the message from the topic and handles it, because Pulsar 3.0
-   * to 5.0.0 keep it for a consumer that was killed. A rescue needs no admin right. Default 2 minutes; 0 turns it off.
+   * How long a chunked message may stay the oldest unacknowledged one of a Shared subscription while no consumer holds
+   * it. One consumer then rescues it, by reading it from the topic, because Pulsar 3.0 to 5.0.0 keep it for a consumer
+   * that was killed. That needs no admin right. Default 2 minutes, and 0 turns it off.
    *
-   * It takes about 40 seconds to learn that no consumer holds a message, so a shorter time acts as that. A consumer of another
-   * client doesn't show what it holds. Beside one, choose a time above its longest job, or the message is handled twice.
+   * A shorter time ends a stall sooner, down to the 40 seconds or so that it takes to learn that nobody holds the
+   * message. Beside a consumer of another client, choose a time above its longest job, or the message is handled twice.
+   * See docs/chunking.md#after-a-kill.
    *
-   * A rescue can be late in these cases. Wait for it, or run `effect-pulsar unload`.
+   * A rescue can be late. Wait for it, or run `effect-pulsar unload`.
    *
-   * - An older message is with a slow handler, is delayed, keeps failing or is a broken upload. The rescue waits until
-   *   that message is acknowledged.
-   * - The other consumers have received no chunk yet, and the subscription has delayed, slow or failing messages. They
-   *   then search for chunks less often.
-   * - The other consumers have received no chunk yet, and have no `chunks` option. They then notice the stall up to a minute later.
-   * - Several messages are withheld, and one of them was finished later than the oldest. That one can take the whole time again.
-   * - A live consumer holds a message between the withheld ones. The next one then takes half a minute more. So does each,
-   *   if the topic's limits allow fewer than three temporary subscriptions.
-   * - The other consumers are paused or have full queues. Such a consumer rescues only while its handlers keep taking
-   *   messages from its queue. That can delay the rescue by the time of three handler calls.
-   *
-   * Messages that were withheld together wait only once. They are then handled one after the other, with a pause of
-   * about a second.
-   *
-   * A consumer that has long had only occasional delayed messages can miss a stall for an hour, and rarely for two. A
-   * consumer that has never had a chunk can also be an hour late while other messages keep flowing.
+   * - Consumers that have had no chunk, or long only delayed messages, can notice the stall an hour late, and rarely
+   *   two. See docs/broker-issues.md#the-search-for-chunks.
+   * - The rescue waits until all older messages are acknowledged, including slow, delayed or failing ones and broken
+   *   uploads.
+   * - Messages that were withheld together wait only once, and then follow each other about a second apart. But one
+   *   that was finished later than the oldest can take the whole time again.
+   * - If a live consumer holds a message between them, the next one takes half a minute more. So does each, if the
+   *   topic allows fewer than three temporary subscriptions.
+   * - A consumer that is paused or has a full queue rescues only while its handlers keep taking messages, which can add
+   *   the time of three calls.
    */
   readonly rescueAfter?: Duration.Input | undefined
   /**
@@ -172,27 +167,27 @@ export interface ChunkOptions {
    */
   readonly cleanupInterval?: Duration.Input | false | undefined
   /**
-   * What happens to a chunked message that has expired, is invalid or is too large. By default an expired one is parked until its
-   * producer finishes it or has evidently given it up, and the others are redelivered.
+   * What happens to a chunked message that has expired, is invalid or is too large. By default an expired one is parked
+   * until its producer finishes it or has evidently given it up, and the others are redelivered. Choose `"deadLetter"`
+   * if such messages must leave the backlog, as on Shared. See docs/chunking.md#broken-uploads.
    *
-   * - `"redeliver"` requests its chunks again, after `nackDelay` and then with growing delays.
-   * - `"ack"` acknowledges its chunks, so the message is lost. It also hits the longest-waiting message at the pending
-   *   limits.
+   * - `"redeliver"` requests the chunks again, after `nackDelay` and then with growing delays. Each request acts like a
+   *   nack, and a message that can never be complete stays in the backlog.
+   * - `"ack"` acknowledges the chunks, so the message is lost. At the pending limits it also drops the message that has
+   *   waited longest, even a healthy one.
    * - `"deadLetter"` writes the received chunks to the dead letter topic, and then acknowledges them. It needs the
    *   consumer's option `deadLetter`. An oversized message can become several dead letters, the last one after the
    *   expiry.
    *
-   * On Shared and Key_Shared, the action waits if the message's next chunk is stored, or while another consumer may
-   * hold its earlier chunks. If the broker refuses temporary subscriptions, the time alone decides.
+   * The action can be late:
    *
-   * On Shared, a broken upload whose consumer has reconnected or gone is removed only after all older messages are
-   * acknowledged.
-   *
-   * With `"redeliver"`, a message that can never be complete stays in the backlog, and each request acts like a nack.
-   *
-   * By default the consumer acknowledges the chunks of a message whose first chunk lies before its subscription's
-   * start, usually within 90 seconds. Until then, later messages wait on Shared before Pulsar 5, and in the following
-   * segments of a scalable topic. On Key_Shared, those of its key wait for 5 seconds.
+   * - On Shared and Key_Shared, it waits if the message's next chunk is stored, or while another consumer may hold its
+   *   earlier chunks. If the broker refuses temporary subscriptions, the time alone decides.
+   * - On Shared, a broken upload whose consumer has reconnected or gone is removed only after all older messages are
+   *   acknowledged.
+   * - If the subscription begins inside a message, the default acknowledges its other chunks, usually within 90
+   *   seconds. Until then, later messages wait on Shared before Pulsar 5, and in the following segments of a scalable
+   *   topic. On Key_Shared, those of its key wait for 5 seconds.
    */
   readonly onIncomplete?: "redeliver" | "nack" | "ack" | "deadLetter" | undefined
   /** The most chunks per message. A message that declares more is given up with reason `invalid`. Default 65,536. */

@@ -194,21 +194,20 @@ export type Options<A, Read = A> = SendingOptions & {
    */
   readonly name?: string | undefined
   /**
-   * Whether other producers may write to the topic at the same time. Default `"shared"`: any number may.
+   * Whether other producers may write to the topic at the same time. Default `"shared"`, with which any number may. The
+   * other modes suit a service that must be the only writer, such as a leader with standbys.
    *
    * | `accessMode` | when the topic has another producer |
    * | --- | --- |
    * | `"shared"` | Both write. Beside an exclusive producer, `make` fails with a `BusyError` |
    * | `"exclusive"` | `make` fails with a `ProducerFencedError` |
-   * | `"exclusiveWithFencing"` | The new producer fences the other one |
-   * | `"waitForExclusive"` | `make` waits without a limit |
+   * | `"exclusiveWithFencing"` | The new producer fences the other one. Before Pulsar 2.11, `make` fails with a `NotAllowedError` |
+   * | `"waitForExclusive"` | `make` waits without a limit. After the topic has moved, its turn can be 5 minutes late |
    *
-   * After the topic has moved, a waiting producer can take up to 5 minutes to get its turn.
+   * In the last two modes, a producer can lose the topic while it is disconnected:
    *
-   * A producer with `"exclusiveWithFencing"` or `"waitForExclusive"` can lose the topic while it is disconnected:
-   *
-   * - If another exclusive producer has taken over, the old one ends with a `ProducerFencedError`. Create a new
-   *   producer to wait again.
+   * - If another exclusive producer has taken over, it ends with a `ProducerFencedError`. Create a new one to wait
+   *   again.
    * - If only shared producers have come, `"exclusiveWithFencing"` takes the topic back. `"waitForExclusive"` waits for
    *   them to leave, and its sends time out meanwhile.
    *
@@ -216,15 +215,10 @@ export type Options<A, Read = A> = SendingOptions & {
    * mistakes a successor of the same `name` for its own lost connection:
    *
    * - With `"waitForExclusive"`, it takes two minutes to notice the successor, and its sends time out meanwhile.
-   * - With `"exclusiveWithFencing"`, it is still fenced. But the broker also drops the successor without telling it, so
-   *   the successor's sends can time out. That can also happen to a successor of another name that opens just during
-   *   the reconnect.
+   * - With `"exclusiveWithFencing"`, it is still fenced. But the broker also silently drops the successor, whose sends
+   *   can time out. That can also hit a successor of another name that opens just during the reconnect.
    *
-   * On a scalable topic, an exclusive producer doesn't own future segments. If another producer opens a new segment
-   * first, the exclusive one is fenced.
-   *
-   * Before Pulsar 2.11, `make` fails with a `NotAllowedError` for `"exclusiveWithFencing"`, because the broker lacks
-   * that mode.
+   * On a scalable topic, an exclusive producer is fenced if another producer opens a new segment first.
    */
   readonly accessMode?: "shared" | "exclusive" | "waitForExclusive" | "exclusiveWithFencing" | undefined
   /**
@@ -262,25 +256,27 @@ export type Options<A, Read = A> = SendingOptions & {
    */
   readonly onSwitch?: "resend" | "fail" | undefined
   /**
-   * How long a send may take from its call to its receipt. 0 means no limit. Default 30 seconds, plus the longest time
-   * that `Clusters.failover` takes to switch. A send with several parts (chunks, a stream, a `sendAll`) times out only when none of its parts has made progress for this long.
+   * How long a send may take from its call to its receipt, including encoding and time without a connection. The
+   * default is 30 seconds, plus the longest time that `Clusters.failover` takes to switch. 0 means no limit.
    *
-   * It includes encoding and time without a connection. A batch is as old as its oldest message. For a codec with
-   * `hasOwnTimeout`, like a claim check, it counts from when this value and all earlier ones are encoded. The timeout can be off by
-   * up to a second.
+   * A short time suits a caller with a deadline. But a message that timed out may still be stored, and later sends
+   * overtake its repeat. Where the order matters, await each send of a key before the next, or choose 0.
    *
-   * A chunked or streamed send doesn't time out while the socket keeps taking its bytes. A spooled message, and the
-   * sends after it, don't time out while an earlier send makes progress.
-   *
-   * A message of which only some chunks are written also fails after a pause of more than twice this time, as in a frozen process,
-   * because consumers may have given up those chunks. Keep twice this time within their `chunks.expireIncompleteAfter`.
-   *
-   * Later sends go on when one times out, so its repeat is stored after them. Where the order matters, await each send of a key before
-   * the next, or choose 0. A failed send waits at most this long again for the codec's `onUnsent`, or 30 seconds with 0. If the send is
-   * interrupted or closed, the producer's close waits that long in its place.
-   *
-   * With low bandwidth, still choose a `maxMessageSize` that takes only a few seconds to send. The system's buffers can
-   * hide the progress of some megabytes, and a broker may close a connection on which one entry takes over 30 seconds.
+   * - A batch is as old as its oldest message, and the timeout can be off by up to a second.
+   * - Chunks, a stream or a `sendAll` time out only when no part has made progress for this long. Bytes that the socket
+   *   takes count for chunks and streams, and an earlier send's progress counts for a spooled message and the sends
+   *   after it.
+   * - With a codec that has `hasOwnTimeout`, like a claim check, it starts when this value and all earlier ones are
+   *   encoded.
+   * - A half-written chunked message also fails after a pause of more than twice this time, because consumers may have
+   *   given up its chunks. Keep twice this time within their `chunks.expireIncompleteAfter`.
+   * - With low bandwidth, choose a `maxMessageSize` that takes only a few seconds to send. The system's buffers can
+   *   hide the progress of some megabytes, and a broker may close a connection on which one entry takes over 30
+   *   seconds.
+   * - A failed send waits at most this long again for the codec's `onUnsent`, or 30 seconds with 0. For an interrupted
+   *   or closed send, the producer's close waits instead.
+   * - In a transaction, a send waits up to the client's `operationTimeout` for a silent coordinator, whatever this
+   *   option says.
    *
    * | the `TimeoutError` says | cause | fix |
    * | --- | --- | --- |
@@ -290,9 +286,6 @@ export type Options<A, Read = A> = SendingOptions & {
    * | `stood still` | The process was frozen or blocked between two chunks | Send the message again |
    * | `for memory` | Other producers hold all of `memoryLimit` | Find the producer that gets no receipts |
    * | `encoding`, `encoded`, `stream` | This send or an earlier one has a slow codec or stream | Give slow sends their own producer, or spool them |
-   *
-   * In a transaction, a send waits up to the client's `operationTimeout` for a silent coordinator, whatever this option
-   * says.
    */
   readonly sendTimeout?: Duration.Input | undefined
   /** The first message gets this sequence id plus one. Default: the broker's last id for this producer name, or -1. */

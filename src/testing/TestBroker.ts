@@ -136,18 +136,19 @@ export interface Options {
   /** Whether clients may watch the list of topics. Default true. */
   readonly topicWatchers?: boolean | undefined
   /**
-   * Whether the broker has the scalable topics of Pulsar 5. Without them it refuses a `topic://` name. Default true.
+   * Whether the broker has the scalable topics of Pulsar 5. Default true. With `false` it refuses a `topic://` name, as
+   * an older broker does.
    *
    * The calls for such topics are `createScalableTopic`, `migrateToScalable`, `segments`, `splitSegment`,
    * `mergeSegments`, `rebucketSegment` and `pruneSegments`. TestBroker differs from Pulsar 5.0.1 in these cases:
    *
-   * - After `skipAll`, TestBroker ends a sealed segment at once. On a real broker, an ordered consumer takes some
-   *   seconds to move on.
-   * - When a subscription is reset to a time after a seal, a real broker skips the whole sealed segment. TestBroker
-   *   goes by each message's publish time.
-   * - TestBroker accepts a scalable topic whose name ends in `-partition-N`, and a producer on a partitioned topic that
-   *   has a scalable topic's name. A real broker refuses both.
-   * - TestBroker's statistics list a Java client once for each segment.
+   * - After `skipAll`, it ends a sealed segment at once. On a real broker, an ordered consumer takes some seconds to
+   *   move on.
+   * - At a reset to a time after a seal, it goes by each message's publish time. A real broker skips the whole sealed
+   *   segment.
+   * - It accepts a scalable topic whose name ends in `-partition-N`, and a producer on a partitioned topic that has a
+   *   scalable topic's name. A real broker refuses both.
+   * - Its statistics list a Java client once for each segment.
    */
   readonly scalableTopics?: boolean | undefined
   /**
