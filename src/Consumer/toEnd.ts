@@ -13,7 +13,7 @@ export interface ToEndOptions {
 
 /**
  * The limits of a loop that ends by itself. A broker may repeat a half-done batch as a whole. So at each limit the loop still handles each
- * partition up to the end of its last begun batch, unless the consumer has `batchIndexAck`.
+ * partition up to the end of its last begun batch, unless the consumer has `batchIndexAck` on Pulsar 4.1 or later.
  *
  * @category models
  */
@@ -23,7 +23,10 @@ export interface StopAfter {
    * retry. Set it wherever something else would kill the job. Default: no limit.
    */
   readonly time?: Duration.Input | undefined
-  /** After this many messages have begun, no further batch begins. A retry doesn't count. Default: no limit. */
+  /**
+   * After this many messages have begun, no further batch begins. A retry doesn't count. The loop still waits for the attempts that count
+   * for `maxRedeliverCount`, and makes them from memory even without an ordering. Default: no limit.
+   */
   readonly messages?: number | undefined
   /**
    * How long the backlog may make no progress. A running handler is awaited all the same, and so is the pause before an attempt that
@@ -44,7 +47,7 @@ export interface LeftBacklog {
   /**
    * - `"unread"`: the loop has reached its `time` or its `messages`.
    * - `"failing"`: a message has failed, or pauses.
-   * - `"withheld"`: the rest doesn't come. It is delayed, incomplete, or with a peer or its transaction.
+   * - `"withheld"`: the rest doesn't come. It is delayed, incomplete, or with a peer or its transaction, or the consumer is paused.
    * - `"passive"`: another Failover consumer is active.
    * - `"openTransaction"`: a producer's open transaction hides the rest.
    * - `"unreachable"`: the broker doesn't answer.

@@ -32,6 +32,8 @@ export interface Settings {
   readonly keepsBatches: boolean
   /** Whether the loop acknowledges in transactions. Their commits keep the order, so nothing waits or is withdrawn. */
   readonly isTransactional: boolean
+  /** Whether a failed message is tried again from memory even without an ordering, as one without a key is in an ordered loop. */
+  readonly holdsFailed: boolean
 }
 
 interface Deps {
@@ -87,6 +89,7 @@ const peekAmong = (remainder: Remainder, topic: TopicQueue, isWanted: IsWanted |
 }
 
 export class LoopSource implements Source, Taker {
+  /** Whether its messages get tickets. */
   readonly isOrdered: boolean
   readonly laneOf: LaneName
   /** From `beginGroup` to `endGroup`. */
@@ -115,7 +118,7 @@ export class LoopSource implements Source, Taker {
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
     this.deps = deps
-    this.isOrdered = settings.ordering !== "none"
+    this.isOrdered = settings.ordering !== "none" || settings.holdsFailed
     this.laneOf = laneNameOf(settings.ordering)
   }
 
@@ -352,7 +355,7 @@ export class LoopSource implements Source, Taker {
   private takeQueued(topic: TopicQueue, { received }: Undecoded): boolean {
     const { isTransactional, ordering } = this.settings
     if (!this.deps.plain.takeFrom(topic)) return false
-    if (this.isOrdered && !received.isOrdered && !isTransactional) {
+    if (ordering !== "none" && !received.isOrdered && !isTransactional) {
       received.session.acks.onTakenInOrder(received, ordering === "partition")
     }
     return true

@@ -116,6 +116,25 @@ describe("with maxRedeliverCount, a job waits for the attempts", () => {
       same([report.endedBy, report.handled, report.mayRepeat, lettersOn(broker)], ["messages", 3, 0, 1])
     }))
 
+  it.effect.each(["shared", "exclusive"] as const)(
+    "at its limit of messages without an ordering on %s",
+    (type) =>
+      Effect.gen(function*() {
+        const { broker, consume, sendBatch } = yield* keyed({ batchIndexAcks: false })
+        times(3, (i) => sendBatch(...batchOf("a", 20, 20 * i)))
+        const consumer = yield* consume({ type, deadLetter, nackDelay: 10_000 })
+        const calls: Array<string> = []
+        const handler = (message: Message<string>) =>
+          Effect.suspend(() => failsOn("a15")(message)).pipe(Effect.map(() => calls.push(message.value)))
+        const report = yield* finish(
+          consumer.runToEnd(handler, { ordering: "none", stopAfter: { messages: 10 } }),
+          1000
+        )
+        same([report.endedBy, report.mayRepeat, report.left[0].backlog, lettersOn(broker)], ["messages", 0, 2, 1])
+        same(calls, batchOf("a", 20).toSpliced(15, 1))
+      })
+  )
+
   it.effect("but not for a pause that uses none", () =>
     Effect.gen(function*() {
       const { consume, send } = yield* keyed()
@@ -146,6 +165,15 @@ describe("at its limit of messages, a job", () => {
         ])
       })
   )
+
+  it.effect("finishes its batch with batchIndexAck on a broker that may ignore that", () =>
+    Effect.gen(function*() {
+      const { consume, sendBatch } = yield* keyed({ batchIndexAcks: false, serverVersion: "Pulsar Server4.0.8" })
+      times(2, (i) => sendBatch(...batchOf("a", 50, 50 * i)))
+      const job = (yield* consume({ batchIndexAck: true })).runToEnd(() => Effect.void, { stopAfter: { messages: 10 } })
+      const { handled, left } = yield* finish(job)
+      same([handled, left[0].backlog], [50, 1])
+    }))
 
   it.effect("stops inside a batch with batchIndexAck", () =>
     Effect.gen(function*() {

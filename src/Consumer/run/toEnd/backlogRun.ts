@@ -146,9 +146,7 @@ export class BacklogRun {
     if (this.endedBy !== undefined) return
     const { deps: { letters, sessions, source }, tally } = this
     this.endedBy = by
-    // Without an ordering a retry comes from the broker, behind the messages that the loop no longer takes.
-    const wantsRetries = () =>
-      this.endedBy === "messages" && source.isOrdered && tally.hasAttemptsLeft && !tally.isOverdue
+    const wantsRetries = () => this.endedBy === "messages" && tally.hasAttemptsLeft && !tally.isOverdue
     // The rest of a batch may wait for a dead letter.
     const awaitsLetter = () => letters?.isWriting === true && !tally.isOverdue
     source.giveOnly({

@@ -2,6 +2,7 @@
  * What a stopping loop still takes: in each partition the messages up to its last begun batch. A broker may forget a half-done batch, and
  * the earlier messages must come too, because those of the batch may wait for them.
  */
+import { acknowledgesPartsByDefault } from "../../../Client/brokerVersion.ts"
 import type { Envelope } from "../../../Message.ts"
 import { type EntryId, further } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
@@ -9,8 +10,11 @@ import { countAcknowledged } from "../../messages/ackedBatch.ts"
 import type { DeliveredEntry, Session } from "../../messages/deliveredEntry.ts"
 import type { ConsumerSession } from "../../session/interfaces.ts"
 
-/** With `batchIndexAck` the broker knows each acknowledged message. */
-const halfDoneOf = ({ settings, settling }: ConsumerSession) => settings.batchIndexAck ? [] : settling.halfDone()
+/** With `batchIndexAck` the broker knows each acknowledged message. But an older one may ignore that, and doesn't say so. */
+const mayRepeatBatches = ({ settings, state: { connection } }: ConsumerSession): boolean =>
+  !settings.batchIndexAck || connection === undefined || !acknowledgesPartsByDefault(connection.serverVersion)
+
+const halfDoneOf = (session: ConsumerSession) => mayRepeatBatches(session) ? session.settling.halfDone() : []
 
 /** The acknowledged messages that the broker may deliver again. */
 export const countHalfDone = (sessions: ReadonlyArray<ConsumerSession>): number =>
@@ -25,7 +29,7 @@ export const upToBegunBatches = (
   const note = (session: Session, entry: EntryId) => last.set(session, further(last.get(session), entry))
   for (const session of sessions) for (const { entry } of halfDoneOf(session)) note(session, entry)
   for (const { received: { batchSize, entries, session } } of inHand) {
-    if (batchSize > 1 && !(session as ConsumerSession).settings.batchIndexAck) note(session, entries[0])
+    if (batchSize > 1 && mayRepeatBatches(session as ConsumerSession)) note(session, entries[0])
   }
   return ({ entries, session }) => last.has(session) && !isBefore(last.get(session)!, entries[0])
 }
