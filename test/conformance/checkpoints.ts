@@ -1,7 +1,7 @@
 /** A reader of classic topics resumes at the text of a checkpoint with exactly the unread messages. */
 import { assert, describe } from "@effect/vitest"
 import { Effect, type Scope, Stream } from "effect"
-import { Checkpoint, Producer, type PulsarClient, Reader, type Topic } from "../../src/index.ts"
+import { Checkpoint, MessageId, Producer, type PulsarClient, Reader, type Topic } from "../../src/index.ts"
 import type { Admin } from "../pulsar/admin.ts"
 import { type Log, logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
@@ -171,11 +171,18 @@ export const checkpoints = (name: string, getBroker: () => Broker, getAdmin: () 
           for (const from of [isTrimmed ? "earliest" : "latest", new Date(Date.now() + 1)] as const) {
             starts.push((yield* visit({ topic, start: from }, 0)).start)
           }
+          // A reader also gets to the start of the empty ledger after a loss. Only a real broker lists that ledger.
+          const { ledgers } = yield* Effect.promise(() => getAdmin().internalStats(topic.name))
+          for (const { ledgerId } of ledgers.filter((it) => BigInt(it.ledgerId) > id.ledgerId)) {
+            starts.push(
+              Checkpoint.ofPartitions(new Map([[topic.name, new MessageId.MessageId(BigInt(ledgerId), -1n)]]))
+            )
+          }
           const resume = (expected: ReadonlyArray<string>) =>
             Effect.forEach(
               starts,
               Effect.fnUntraced(function*(start) {
-                const seeker = yield* Reader.make({ topic, start: "earliest" })
+                const seeker = yield* Reader.make({ topic, start: "latest" })
                 yield* seeker.seek(start)
                 assert.deepStrictEqual([yield* rest({ topic, start }), yield* readAll(seeker)], [expected, expected])
               }, Effect.scoped)
