@@ -15,6 +15,7 @@ import * as MessageId from "../MessageId.ts"
 import { isBefore, isEnd } from "../MessageId/entryOrder.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { ReaderPosition } from "./readerPosition.ts"
+import { hasReadPast } from "./segments/readPast.ts"
 
 export interface Target extends Last {
   readonly session: ConsumerSession
@@ -88,12 +89,11 @@ export const isAtLast = ({ isInterim, last }: Target, delivered: MessageId.Messa
  */
 export const isReached = (target: Target, isQueueEmpty: boolean): boolean => {
   const { last, session } = target
-  const { cursor, cursor: { read } } = session.reader as ReaderPosition
+  const { cursor } = session.reader as ReaderPosition
   if (session.end.isRetired === true && session.end.isReached) return true
   if (target.isInterim) return unreadUpTo(session) === undefined
   if (cursor.wantsUpTo(last)) return false
-  const isSegment = session.settings.segment >= 0
-  if (isSegment && read !== undefined && !isEnd(read) && isBefore(last, TopicPosition.entryAfter(read))) return true
+  if (hasReadPast(session, last)) return true
   const isIdle = isQueueEmpty && session.isDrained
   return cursor.isPast(last, isIdle) || (isIdle && !isAhead(target))
 }
