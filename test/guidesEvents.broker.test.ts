@@ -99,6 +99,21 @@ describe.skipIf("missing" in given)("live events for browsers", () => {
 
     const damaged = await fetch(url, { headers: { "last-event-id": "gAABAC" } })
     assert.include(await damaged.text(), "id:\nevent: reset\n")
+
+    // An upload that declares more than a reader accepts can never be read, and so must not be tried again.
+    const uploader = await client.createProducer({
+      topic: Topic.make(name, { codec: Codec.bytes }),
+      sending: "chunk",
+      maxMessageSize: 1_000_000
+    })
+    const hasReset = () => vi.waitFor(() => assert.include(seen[0], "reset"), { timeout: 30_000 })
+    async function* brokenOff() {
+      yield new Uint8Array(3_000_000)
+      await hasReset()
+      throw new Error("broken off")
+    }
+    await uploader.sendStream(brokenOff(), { length: 1.2e9 }).catch(() => {})
+    assert.include(seen[0], "reset")
     assert.strictEqual(await replicas[0].stop(), 0)
   }, 120_000)
 })
