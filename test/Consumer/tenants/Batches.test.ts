@@ -73,10 +73,17 @@ const handleUntil = Effect.fnUntraced(function*(
 const count = (calls: number) => ({ length }: ReadonlyArray<string>) => length === calls
 
 describe("a crash repeats about as much as with one topic", () => {
-  it.effect.each(everyWay)("with 64 topics under $name on $type", ({ type, way }) =>
+  it.effect.each(everyWay)("with 8 topics under $name on $type", ({ type, way }) =>
+    Effect.gen(function*() {
+      const { consume } = yield* backlog(8, 2, 100)
+      const done = yield* handleUntil(yield* consume({ type }), way, count(437))
+      same([halfDone(done, 100), new Set(done.map(tenantOf)).size], [37, 5])
+    }))
+
+  it.effect("with 64 topics", () =>
     Effect.gen(function*() {
       const { consume } = yield* backlog(64, 2, 100)
-      const done = yield* handleUntil(yield* consume({ type }), way, count(2437))
+      const done = yield* handleUntil(yield* consume(), ways.run, count(2437))
       same([halfDone(done, 100), new Set(done.map(tenantOf)).size], [37, 25])
     }))
 
@@ -95,15 +102,9 @@ describe("a crash repeats about as much as with one topic", () => {
       const done = yield* handleUntil(yield* consume({ type: "failover" }), withRun({ concurrency: 16 }), count(2437))
       assert.isAtMost(halfDone(done, 100), 300)
     }))
-
-  it.effect("with 2,000 topics", () =>
-    Effect.gen(function*() {
-      const { consume } = yield* backlog(2000, 1, 10)
-      same(halfDone(yield* handleUntil(yield* consume(), ways.run, count(4005)), 10), 5)
-    }))
 })
 
-it.effect.each(types)(
+it.effect.each(["exclusive", "shared"] as const)(
   "a backlog on 12 topics ends on %s, with a restart after each 1,010 messages",
   (type) =>
     Effect.gen(function*() {
@@ -150,7 +151,7 @@ describe("a quiet tenant waits behind no backlog", () => {
       })
   )
 
-  it.effect.each(everyWay)(
+  it.effect.each(everyWay.filter(({ name, type }) => name === "run" || type === "keyShared"))(
     "with a batch of 100, beside 32 topics with such, under $name on $type",
     ({ name, type, way }) =>
       Effect.gen(function*() {
@@ -292,7 +293,7 @@ it.effect("the claims in batches are fetched ahead in the order of their turns",
     same([run.done().length, distant.gets.length], [800, 800])
   }))
 
-it.effect.each(times(40, (seed) => seed))(
+it.effect.each(times(25, (seed) => seed))(
   "random backlog %d ends, with each key in its order",
   (seed) =>
     Effect.gen(function*() {

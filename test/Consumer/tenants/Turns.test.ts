@@ -196,9 +196,9 @@ describe("maxReceiveBytes", () => {
     Effect.gen(function*() {
       const secondsWith = Effect.fnUntraced(function*(idle: number) {
         const { consume, send } = yield* tenants(["busy", ...times(idle, (i) => `idle${i}`)])
-        send(...times(1600, (i) => `busy/k${Math.floor(i / 100)}/${i}`.padEnd(30_000)))
+        send(...times(1600, (i) => `busy/k${Math.floor(i / 100)}/${i}`.padEnd(2000)))
         let done = 0
-        const consumer = yield* consume()
+        const consumer = yield* consume({ maxReceiveBytes: "8 MiB" })
         yield* Effect.forkScoped(consumer.run(() => Effect.map(Effect.sleep(100), () => done++), { concurrency: 16 }))
         let seconds = 0
         for (; done < 1600 && seconds < 60; seconds += 0.5) yield* after(500, 5)

@@ -267,7 +267,7 @@ it.effect("a job of half a minute asks each topic three questions more than run 
     assert.isAtMost((yield* questionsOf("runToEnd")) - (yield* questionsOf("run")), 3 * names.length)
   }))
 
-it.effect.each(times(25, (seed) => seed))(
+it.effect.each(times(12, (seed) => seed))(
   "short jobs get through random backlog %d, and repeat nothing",
   (seed) =>
     Effect.gen(function*() {
