@@ -41,6 +41,7 @@ export interface StopAfter {
  * @category models
  */
 export interface LeftBacklog {
+  /** Its full name. */
   readonly topic: string
   /** Its unacknowledged entries, with the newer ones. A batch is one entry, and so is each chunk. Undefined if the broker doesn't answer. */
   readonly backlog: number | undefined
@@ -69,5 +70,6 @@ export interface RunReport {
   readonly handled: number
   /** The acknowledged messages of unfinished batches, which the broker may deliver again. */
   readonly mayRepeat: number
+  /** The partitions that are not done. */
   readonly left: ReadonlyArray<LeftBacklog>
 }
