@@ -16,6 +16,7 @@ for (let seed = 0; seed < 30; seed++) it(`history ${seed}`, () => check(seed))
 const pinned = {
   810000128: "a non-durable consumer keeps a failed message that the broker no longer has",
   810000367: "the success of a message that was lost since its outage ends no other's pause",
+  356322255: "a topic's probe is a copy that takes over a pause, and so makes no call",
   339465257: "a spared attempt's acknowledgement arrives after a peer has got its message",
   339465275: "a topic waits for its retry, while another has every turn",
   339464737: "a second loss meets a half of the group that was spared",

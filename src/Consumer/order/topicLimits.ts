@@ -192,7 +192,7 @@ export class TopicLimits {
     this.deps.timers.setAt(this.endDue, trial.dueAt)
   }
 
-  /** Called for a failure that says nothing yet about its topic, because the option `retry` repeats it before `onFailure` is asked. */
+  /** Called if a job says nothing about its topic: its message gets no call, or the option `retry` repeats it before `onFailure` is asked. */
   prolongTrial(message: Envelope): void {
     const trial = this.trials.size === 0 ? undefined : this.trials.get(this.topicOf(message))
     if (trial !== undefined) trial.goesOn = true
