@@ -23,6 +23,8 @@ type Report = () => PulsarError.PulsarError | void
 interface Waiting {
   readonly report: Report
   readonly after: After | undefined
+  /** Whether it gives the read that comes to it nothing. */
+  readonly isSilent: boolean
 }
 
 /** The receiver queue, which exists only after the first sessions do. */
@@ -44,8 +46,19 @@ export class Reports {
     return this.waiting.size === 0
   }
 
+  /** Whether the application has something to read here, even without a further message. */
+  get hasNext(): boolean {
+    return this.waiting.values().some(({ isSilent }) => !isSilent)
+  }
+
   add(report: Report, after?: After): void {
-    this.waiting.add({ report, after })
+    this.waiting.add({ report, after, isSilent: false })
+    this.wake()
+  }
+
+  /** Like `add`, for a step of the reader's own. */
+  addSilent(step: () => void, after: After): void {
+    this.waiting.add({ report: step, after, isSilent: true })
     this.wake()
   }
 

@@ -78,7 +78,7 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
     const { reports, session } = this.deps
     // A checkpoint passes the loss with its report, or each later reader would report it again. Compacted messages may still come from there.
     if (upTo !== undefined && !this.readsCompacted) {
-      reports.add(() => this.cursor.onRead(afterEntry(upTo).after), { session, entry: after })
+      reports.addSilent(() => this.cursor.onRead(afterEntry(upTo).after), { session, entry: after })
     }
     this.onOmitted({ why: "missed", isCertain, code: "reader_missed_messages", text }, after)
   }

@@ -38,7 +38,7 @@ export const makeTopicEnd = ({ limit, supply, reading: { horizon }, reports, ses
   const askForNext = Effect.gen(function*() {
     const ending = (yield* horizon).sessions()
     const ends = yield* Targets.askForAll(ending ?? [], limit)
-    if (!supply.isEmpty() || !reports.isEmpty) return true
+    if (!supply.isEmpty() || reports.hasNext) return true
     if (ending === undefined) return undefined
     const left = ends.filter((end) => !Targets.isReached(end, true))
     return left.length > 0 &&
@@ -47,7 +47,7 @@ export const makeTopicEnd = ({ limit, supply, reading: { horizon }, reports, ses
       : left.length > 0
   })
   const hasNext = Effect.gen(function*() {
-    for (let wait = 10; supply.isEmpty() && reports.isEmpty; wait *= 2) {
+    for (let wait = 10; supply.isEmpty() && !reports.hasNext; wait *= 2) {
       const answer = yield* askForNext
       if (answer === false) yield* confirmEnd
       if (answer !== undefined || wait > Duration.toMillis(limit) / 2) return answer ?? true

@@ -206,6 +206,8 @@ export const checkpoints = (name: string, getBroker: () => Broker, getAdmin: () 
 
           assert.deepStrictEqual(yield* rest({ topic, start: atEnd.start }), newer)
           assert.deepStrictEqual(log.codes(), ["reader_missed_messages"])
+          // A loss that only warns gives a read nothing, so a loop of `hasNext` and `readNext` would wait for ever.
+          assert.strictEqual(yield* (yield* Reader.make({ topic, start: atEnd.start })).hasNext, newer.length > 0)
           for (const [{ start }, onMissed] of [[inside, "fail"], [atEnd, "failInDoubt"]] as const) {
             const reader = yield* Reader.make({ topic, start, onMissed })
             const unreported = yield* stored(reader)
