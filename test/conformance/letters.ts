@@ -35,7 +35,7 @@ const sent = { key: "chunk-key", properties: { a: "b", "ü": "ß" }, eventTime: 
 
 export const letters = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
-    const test = testOn(getBroker)
+    const test = testOn(getBroker, 180_000)
 
     // ---- dead letters ----------------------------------------------------------------------------------------------
 

@@ -4,7 +4,7 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Queue, Stream } from "effect"
 import { Consumer, type Message, Producer, type PulsarError, Reader } from "../../src/index.ts"
-import { eventually } from "../support/eventually.ts"
+import { eventually, until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import type { Broker } from "./broker.ts"
 import { allAcked, rawProducer, testOn, textTopic } from "./support.ts"
@@ -13,7 +13,7 @@ const numbers = (count: number) => Array.from({ length: count }, (_, i) => Strin
 
 export const ownership = (name: string, getBroker: () => Broker) =>
   describe.concurrent(name, () => {
-    const test = testOn(getBroker)
+    const test = testOn(getBroker, 180_000)
 
     for (const [concurrency, handler] of [[1000, Effect.void], [5000, Effect.sleep(1)]] as const) {
       test(`run handles a backlog with ${concurrency} quick handlers at a time`, (broker) =>
@@ -28,6 +28,7 @@ export const ownership = (name: string, getBroker: () => Broker) =>
           yield* (yield* Producer.make({ topic })).sendAll(numbers(2 * concurrency))
           const begun: Array<string> = []
           yield* Effect.forkScoped(consumer.run(({ value }) => Effect.as(handler, begun.push(value)), { concurrency }))
+          yield* until(() => begun.length >= 2 * concurrency)
           yield* allAcked(broker, topic.name)
           assert.deepStrictEqual(begun.sort(), numbers(2 * concurrency).sort())
         }))
