@@ -32,6 +32,10 @@ const assertNoAlarm = Effect.fnUntraced(function*(topic: string) {
   return looks.flatMap(({ verdicts }) => verdicts)
 })
 
+/** A new consumer's acknowledgement of no message counts as progress for a while, so the explanation may come in a later round. */
+const assertExplained = (topic: string, explanation: RegExp) =>
+  Effect.timeout(until(assertNoAlarm(topic), (verdicts) => explanation.test(verdicts.at(-1)!.message)), "1 minute")
+
 describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker", () => {
   const test = tester(clientsOf("missing" in broker ? { adminUrl: "", serviceUrl: "" } : broker))
   const subscription = "s"
@@ -106,7 +110,7 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
       const consumer = yield* Consumer.make({ topic: texts(name), subscription, type })
       yield* Effect.forkScoped(consumer.run(() => Effect.sleep("200 millis"), { drainTimeout: 0 }))
       yield* (yield* Producer.make({ topic: texts(name) })).sendAll(Array(1000).fill("x"))
-      assert.match((yield* assertNoAlarm(name)).at(-1)!.message, /holds a batch/)
+      yield* assertExplained(name, /holds a batch/)
     })
   }
 
@@ -130,7 +134,7 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
   test("a delayed message that an Exclusive consumer keeps raises no alarm", function*(_, name) {
     yield* Effect.forkScoped((yield* Consumer.make({ topic: texts(name), subscription })).run(() => Effect.void))
     yield* (yield* Producer.make({ topic: texts(name) })).send("x", { deliverAfter: "1 hour" })
-    assert.match((yield* assertNoAlarm(name)).at(-1)!.message, /delayed message/)
+    yield* assertExplained(name, /delayed message/)
   })
 
   test("a chunked message that arrives slowly raises no alarm", function*(_, name) {
@@ -138,7 +142,7 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
     const producer = yield* Producer.make({ topic: texts(name), sending: "chunk", maxMessageSize: 1000 })
     const bytes = Stream.concat(Stream.succeed(new Uint8Array(3000)), Stream.never)
     yield* Effect.forkScoped(producer.sendStream(bytes, { length: 10_000 }))
-    assert.match((yield* assertNoAlarm(name)).at(-1)!.message, /receiving the chunks/)
+    yield* assertExplained(name, /receiving the chunks/)
   })
 
   test("a slow consumer at its limit of unacknowledged messages is ok", function*({ topics }, name) {
