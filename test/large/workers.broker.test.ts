@@ -59,7 +59,8 @@ const makeWorld = Effect.fnUntraced(function*(policies: Readonly<Record<string, 
         "the warning",
         Effect.sync(() => /effect-pulsar (skip .* --unfinished)/.exec(lines.join("\n"))),
         Boolean,
-        90
+        // A worker that has had no chunk looks for a stall only once a minute.
+        150
       ),
       (match) => command(match![1].split(" "))
     )
@@ -115,7 +116,7 @@ describe("a pool of workers", { concurrent: true }, () => {
 
   const assertCured = Effect.fnUntraced(function*(world: World, left = 0) {
     yield* world.sendTen
-    yield* Effect.raceFirst(world.called(10, 150), Effect.andThen(world.followAdvice, Effect.never))
+    yield* Effect.raceFirst(world.called(10, 210), Effect.andThen(world.followAdvice, Effect.never))
     yield* world.backlogIs(left)
   })
 
