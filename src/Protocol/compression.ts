@@ -15,6 +15,7 @@ import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import { Buffer } from "node:buffer"
+import { promisify } from "node:util"
 import * as zlib from "node:zlib"
 import { asBuffer, standalone } from "../internal/bytes.ts"
 import * as JsFallbacks from "./jsFallbacks.ts"
@@ -120,10 +121,6 @@ const lz4WithPrefix = (bytes: Uint8Array, uncompressedSize: number): Buffer => {
  */
 const zstdHeader = (bytes: Uint8Array) => ({ pledgedSrcSize: bytes.length })
 
-/** The result of a function of `node:zlib` that takes a callback. */
-const promised = <A>(call: (done: (error: unknown, result: A) => void) => void): Promise<A> =>
-  new Promise((resolve, reject) => call((error, result) => error ? reject(error) : resolve(result)))
-
 /** One codec. The functions with a promise work on libuv's thread pool. */
 interface Algorithm {
   readonly wire: number
@@ -180,8 +177,7 @@ const oneStream = (
   }
   return {
     decompress: (bytes, size) => onlyOutput(bytes, inflate(bytes, size)),
-    decompressAsync: async (bytes, size) =>
-      onlyOutput(bytes, await promised<Inflated>((done) => inflateAsync(bytes, size, done)))
+    decompressAsync: async (bytes, size) => onlyOutput(bytes, await promisify(inflateAsync)(bytes, size))
   }
 }
 
@@ -210,7 +206,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
   zlib: {
     wire: pulsar.proto.CompressionType.ZLIB,
     compress: (bytes) => zlib.deflateSync(bytes),
-    compressAsync: (bytes) => promised<Buffer>((done) => zlib.deflate(bytes, done)),
+    compressAsync: (bytes) => promisify(zlib.deflate)(bytes),
     ...oneStream(
       (bytes, size) => zlib.inflateSync(bytes, zlibOptions(bytes, size)),
       (bytes, size, done) => zlib.inflate(bytes, zlibOptions(bytes, size), done)
@@ -223,7 +219,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
         ? undefined
         : `this package needs Node.js 26 or newer, and runs on ${process.version}, which has no Zstandard`,
     compress: (bytes) => zlib.zstdCompressSync(bytes, zstdHeader(bytes)),
-    compressAsync: (bytes) => promised<Buffer>((done) => zlib.zstdCompress(bytes, zstdHeader(bytes), done)),
+    compressAsync: (bytes) => promisify(zlib.zstdCompress)(bytes, zstdHeader(bytes)),
     hasSeveral: hasSeveralFrames,
     ...oneStream(
       (bytes, size) => zlib.zstdDecompressSync(bytes, zstdOptions(bytes, size)),

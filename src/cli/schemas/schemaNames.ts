@@ -44,6 +44,7 @@ export const listOf = (open: string, items: ReadonlyArray<string>, close: string
 export const literalOf = (json: unknown, used: number, depth = 0): string => {
   if (typeof json === "string") return quoted(json)
   if (typeof json === "bigint") return `${json}n`
+  // The generated module must compile with a `lib` that doesn't declare `JSON.rawJSON`.
   if (isJsonNumber(json)) return `(JSON as any).rawJSON(${quoted(json.rawJSON)})`
   const inner = 2 * depth + 3
   if (Array.isArray(json)) return listOf("[", json.map((item) => literalOf(item, inner, depth + 1)), "]", used)

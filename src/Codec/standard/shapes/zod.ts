@@ -74,6 +74,7 @@ const nearMillis = 400 * 86_400_000
 const hasPresentTime = (text: string): boolean => {
   const dates = text.matchAll(/(?<!\d)(\d{4})(?:-|(?=\d{5}))(\d\d)/g).map(([, y, m]) => Date.parse(`${y}-${m}`))
   const counts = text.matchAll(/\d{9,}/g).flatMap(([digits]) => [1e3, 1, 1e-3, 1e-6].map((it) => it * Number(digits)))
+  // A schema's default reads the real clock, whichever `Clock` the program has.
   return [...dates, ...counts].some((millis) => Math.abs(millis - Date.now()) < nearMillis)
 }
 
